@@ -36,6 +36,7 @@ pub mod service;
 pub mod socket;
 pub mod status;
 pub mod supervisor;
+pub mod tier;
 pub mod transactions;
 
 #[cfg(feature = "chaos")]

@@ -13,6 +13,7 @@ mod members;
 mod offsets;
 mod placement;
 mod quotas;
+mod remote;
 mod roles;
 mod tokens;
 mod topics;

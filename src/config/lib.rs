@@ -31,6 +31,7 @@ pub use listeners::{
 };
 pub use load::ConfigError;
 pub use log::{DirectIo, Evict, FlushPolicy, Log, TimestampType};
+pub use remote::{BucketUrl, Cloud, CredentialSource, Remote};
 pub use security::{Authentication, Authorization, OAuth, Security, SuperUsers, Tls, TlsMode};
 pub use settings::{without_defaults, Settings};
 pub use transactions::Transactions;
@@ -65,6 +66,7 @@ mod load;
 mod log;
 pub mod log_levels;
 pub mod properties;
+mod remote;
 mod security;
 mod settings;
 pub mod text_file;
@@ -88,6 +90,8 @@ section! {
         audit: Audit = Audit::default(),
         /// How partitions are stored.
         log: Log = Log::default(),
+        /// The bucket for tiered topics and backups.
+        remote: Remote = Remote::default(),
         /// Defaults and limits of topics.
         topics: Topics = Topics::default(),
         /// Consumer groups.

@@ -2,8 +2,8 @@
 
 use super::checks::{key, require, TIMEOUT_MS_MAX};
 use super::{
-    audit, cluster, connect, groups, listeners, log, security, transactions, Actors, Config,
-    ConfigError, Metadata, Node, Shutdown, Topics,
+    audit, cluster, connect, groups, listeners, log, remote, security, transactions, Actors,
+    Config, ConfigError, Metadata, Node, Shutdown, Topics,
 };
 
 /// actix's default of 16 makes messages between threads 12 times as expensive.
@@ -24,6 +24,7 @@ impl Config {
         }
         security::validate(self)?;
         log::validate(&self.log)?;
+        remote::validate(&self.remote)?;
         audit::validate(self)?;
         validate_topics(&self.topics)?;
         groups::validate(&self.groups)?;

@@ -14,6 +14,7 @@ pub mod pattern;
 pub mod quota;
 pub mod replica;
 pub mod supervision;
+pub mod tier;
 pub mod transaction;
 
 #[cfg(test)]

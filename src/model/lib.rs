@@ -29,6 +29,7 @@ mod principal;
 mod quota;
 mod refusal;
 mod resource;
+mod retention;
 mod role;
 mod schema_rule;
 mod settings;
@@ -63,6 +64,7 @@ pub use refusal::{cut_message, Refusal, ERROR_MESSAGE_BYTES_MAX};
 pub use resource::{
     Operation, PatternType, Permission, Resource, ResourceType, CLUSTER_RESOURCE_NAME,
 };
+pub use retention::RetentionLimits;
 pub use role::{validate_role_name, RoleChange, ROLE_NAME_BYTES_MAX};
 pub use schema_rule::{SchemaRule, SchemaRules, SchemaValidation, SubjectNameStrategy};
 pub use settings::{

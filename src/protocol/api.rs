@@ -406,4 +406,10 @@ apis! {
         needs Cluster(Describe);
     VerifyLog = 1018, verify_log, message_pack 0..=0,
         needs Cluster(Alter);
+    DescribeRemote = 1019, describe_remote, message_pack 0..=0,
+        needs Rules("Describe Topic for each that it lists; Describe Cluster for the problems");
+    StartBackup = 1020, start_backup, message_pack 0..=0,
+        needs Cluster(Alter);
+    Restore = 1021, restore, message_pack 0..=0,
+        needs Cluster(Alter);
 }

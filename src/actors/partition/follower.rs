@@ -28,7 +28,7 @@ use klamm_engine::replica::{self, CommitRule, FollowerReplica, LogEnds, LogTail,
 use klamm_engine::supervision::Assignment;
 use klamm_model::{LeaderEpoch, Offset, PartitionId, Refusal, Timestamp};
 use klamm_protocol::peer::{encode_body, Kind, ACKED_HIGH_WATERMARK_VERSION};
-use klamm_record::{Batch, BatchHeader, RecordError};
+use klamm_record::Batch;
 use klamm_storage::log::LogError;
 use klamm_storage::syncer::abort_if_fatal;
 
@@ -105,7 +105,7 @@ impl PartitionFollower {
 
     fn take(&mut self, message: PushMessage, context: &mut Context<Self>) {
         let name = self.status.name();
-        let batches = match split(&message.records.0) {
+        let batches = match Batch::parse_all(message.records.0) {
             Ok(batches) => batches,
             Err(error) => {
                 return log::error!("partition {name}: the leader sent an invalid batch: {error}")
@@ -131,7 +131,7 @@ impl PartitionFollower {
                         (follower.gauges).expect_cut(truncate_at.unwrap_or(Offset::ZERO));
                     }
                     match restart_at {
-                        Some(offset) => follower.begin_anew(offset, appending, context),
+                        Some(offset) => follower.begin_anew(offset, message.seed, appending, context),
                         None => follower.carry_out(appending, context),
                     }
                 };
@@ -204,16 +204,26 @@ impl PartitionFollower {
     }
 
     /// Replaces the log by an empty one, on another thread. Nothing else is handled until that is done.
-    fn begin_anew(&mut self, offset: Offset, then: Appending, context: &mut Context<Self>) {
-        log::warn!(
-            "partition {}: the leader has deleted or compacted records that this log lacks: resetting the log to offset {offset}",
-            self.status.name()
-        );
+    fn begin_anew(
+        &mut self,
+        offset: Offset,
+        seed: Option<Bytes>,
+        then: Appending,
+        context: &mut Context<Self>,
+    ) {
+        let name = self.status.name();
+        match self.keeper.tiering.is_on() {
+true => log::info!("partition {name}: copying the leader's log from offset {offset}; earlier records are in the bucket"),
+false => log::warn!("partition {name}: the leader has deleted or compacted records that this log lacks: resetting the log to offset {offset}"),
+}
         let job = match self.keeper.log.begin_reset(offset, Timestamp::now()) {
             Ok(job) => job,
             Err(error) => return self.failed(&error, context),
         };
-        let begun = run_blocking(move || job.run());
+        let begun = run_blocking(move || match seed {
+            Some(seed) => job.seeded(&seed)?.run(),
+            None => job.run(),
+        });
         context.wait(begun.into_actor(self).map(move |begun, follower, context| {
             match follower.keeper.log.complete_reset(begun) {
                 Ok(()) => follower.carry_out(then, context),
@@ -349,23 +359,6 @@ fn header(batch: &Batch) -> replica::PushedBatch {
     }
 }
 
-/// Splits the records of a push into batches, and checks their checksums.
-fn split(records: &Bytes) -> Result<Vec<Batch>, RecordError> {
-    let mut batches = Vec::new();
-    let mut at = 0;
-    while at < records.len() {
-        let size = BatchHeader::decode(&records[at..])?.size();
-        let have = records.len() - at;
-        if size > have {
-            let says = size as i64;
-            return Err(RecordError::Length { says, have });
-        }
-        batches.push(Batch::parse(records.slice(at..at + size))?);
-        at += size;
-    }
-    Ok(batches)
-}
-
 impl Actor for PartitionFollower {
     type Context = Context<Self>;
 
@@ -492,6 +485,7 @@ impl Handler<Update> for PartitionFollower {
         self.keeper.sync_if_due(context);
         self.replica.assign(assignment.epoch());
         self.replica.protect(assignment.protection);
+        self.keeper.tiering.config = assignment.config.clone();
         self.assignment = assignment;
         self.keeper.log.set_config(log);
         self.publish();

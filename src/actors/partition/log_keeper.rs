@@ -19,10 +19,13 @@ use actix::prelude::*;
 use futures_util::FutureExt;
 use tokio::sync::oneshot;
 
+use super::tiering::Tiering;
 use crate::log_limiter::LogLimiter;
 use crate::status::ActorStatus;
 use klamm_engine::replica::{CommitRule, FlushLimits};
-use klamm_model::{ErrorCode, LeaderEpoch, LogSummary, Now, Offset, Refusal, SettledClock, Uptime};
+use klamm_model::{
+    ErrorCode, LeaderEpoch, LogSummary, Now, Offset, Refusal, SettledClock, Timestamp, Uptime,
+};
 use klamm_storage::checkpoint::CheckpointJob;
 use klamm_storage::cleaner::{Cleaner, LogOwner, ReplaceReply};
 use klamm_storage::log::{CompactionOutcome, Log, LogError, RemovalJob, Replacement, SyncPoint};
@@ -64,6 +67,7 @@ pub struct LogWorkers {
 /// A log, and the state of the jobs on it.
 pub struct LogKeeper {
     pub log: Log,
+    pub tiering: Tiering,
     pub settings: LogKeeperSettings,
     /// For errors that each request would repeat.
     pub error_log: LogLimiter,
@@ -162,6 +166,9 @@ pub trait LogActor: Actor<Context = Context<Self>> + Handler<Synced> + Handler<C
     /// Retention has moved the log's start.
     fn log_start_moved(&mut self);
 
+    /// Retention has run, for this time.
+    fn retention_checked(&mut self, _now: Timestamp) {}
+
     /// The log is closed and completely on disk.
     fn log_closed(&mut self);
 
@@ -186,6 +193,7 @@ pub fn refusal(name: &str, operation: &str, error: &LogError) -> Refusal {
 impl LogKeeper {
     pub fn new(
         log: Log,
+        tiering: Tiering,
         settings: LogKeeperSettings,
         retention_clock: SettledClock,
         workers: LogWorkers,
@@ -193,6 +201,7 @@ impl LogKeeper {
     ) -> Self {
         LogKeeper {
             log,
+            tiering,
             settings,
             error_log: LogLimiter::default(),
             retention_clock,
@@ -238,9 +247,11 @@ impl LogKeeper {
     }
 
     pub fn check_retention(actor: &mut impl LogActor) {
-        if actor.keeper().apply_retention() {
+        let now = actor.keeper().retention_clock.time(Now::read());
+        if actor.keeper().apply_retention(now) {
             actor.log_start_moved();
         }
+        actor.retention_checked(now);
     }
 
     pub fn check_compaction<A: LogActor>(actor: &mut A, context: &mut Context<A>) {
@@ -528,12 +539,16 @@ impl LogKeeper {
         }
     }
 
-    /// Deletes old segments. Returns whether there were any.
-    fn apply_retention(&mut self) -> bool {
-        let now = self.retention_clock.time(Now::read());
+    /// Deletes old segments. Returns whether the log has changed.
+    fn apply_retention(&mut self, now: Timestamp) -> bool {
         let (start, size) = (self.log.start_offset(), self.log.size_bytes());
-        let removed = self.log.apply_retention(now);
-        if self.log.start_offset() > start {
+        self.start_at(
+            self.tiering
+                .log_start(&self.log)
+                .min(self.log.high_watermark()),
+        );
+        let removed = self.tiering.apply_retention(&mut self.log, now);
+        if self.log.start_offset() > start && !self.tiering.is_on() {
             let config = self.log.config();
             log::info!(
                 "partition {}: retention deleted offsets {start} to {}, {} bytes (retention.ms={}, retention.bytes={})",
@@ -544,13 +559,13 @@ impl LogKeeper {
                 config.retention_bytes.map_or(-1, i128::from),
             );
         }
-        self.remove(removed)
+        self.remove(removed) || self.log.start_offset() > start
     }
 
     /// Deletes the files on another thread. Returns whether there are any.
     fn remove(&mut self, removed: Result<RemovalJob, LogError>) -> bool {
         let name = self.status.name().to_owned();
-        let removed = match removed {
+        let mut removed = match removed {
             Ok(removed) => removed,
             Err(error) => {
                 abort_if_fatal(&error);
@@ -560,6 +575,9 @@ impl LogKeeper {
         };
         if removed.is_empty() {
             return false;
+        }
+        if self.tiering.is_on() {
+            self.log.keep_producers(&mut removed);
         }
         actix_rt::task::spawn_blocking(move || {
             if let Err(error) = removed.run() {

@@ -272,6 +272,8 @@ pub enum ReadFrom {
     Nowhere,
     /// From this broker's replica, which is in the reader's rack (KIP-392).
     Replica(BrokerId),
+    /// From the bucket, which hasn't delivered them yet, or has failed with this error.
+    Bucket(Option<ErrorCode>),
 }
 
 /// Finds the offset for a timestamp, or the start or end of the log.

@@ -11,6 +11,7 @@
 //! | `follower` | the actor that follows |
 //! | `replica` | what both are started with |
 //! | `log_keeper` | what both do with their log: syncs, checkpoints, retention, compaction |
+//! | `tiering` | what both know of the bucket |
 //! | `closing` | how both end, for good or to sleep |
 //! | `isolation` | what both do for readers of committed records |
 //! | `log_leases` | one user of a log at a time |
@@ -35,6 +36,7 @@ mod read_watch;
 mod receiver;
 mod replica;
 mod summary;
+mod tiering;
 mod trace;
 mod traffic;
 
@@ -59,7 +61,8 @@ pub use trace::{BatchTrace, Milestones};
 pub use traffic::{NodeTraffic, TrafficCounts};
 
 pub(crate) use follower::PartitionFollower;
-pub(crate) use leader::{IsrProposer, PartitionLeader};
+pub(crate) use leader::{IsrProposer, PartitionLeader, ReadStable, SurveyLog};
 pub(crate) use log_keeper::LogKeeper;
 pub(crate) use messages::{Closing, Rested, Update};
 pub(crate) use replica::CorruptionReporter;
+pub(crate) use tiering::Tiering;

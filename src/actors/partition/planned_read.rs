@@ -51,6 +51,11 @@ impl PlannedRead {
         }
     }
 
+    /// Damage in the bucket says nothing about the local log, so it isn't reported.
+    pub(crate) fn of_download(plan: ReadPlan) -> Self {
+        PlannedRead::new(plan, &CorruptionReporter::new(drop))
+    }
+
     /// Counts what is read as sent to a client.
     pub(crate) fn for_client(mut self, gauges: &Arc<PartitionGauges>) -> Self {
         self.counted = Some(gauges.clone());

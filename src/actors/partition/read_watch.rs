@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use super::messages::{Read, ReadFrom, ReadReply, Reader};
 use klamm_engine::replica::{check_epoch, Readers};
-use klamm_model::{lock, Isolation, LeaderEpoch, LogSummary, Offset};
+use klamm_model::{lock, ErrorCode, Isolation, LeaderEpoch, LogSummary, Offset, Refusal};
 use klamm_storage::log::Log;
 
 /// Shared by a partition's handle and its replica.
@@ -32,6 +32,16 @@ struct View {
 }
 
 impl View {
+    fn reply(self, found: Result<ReadFrom, Refusal>) -> ReadReply {
+        ReadReply {
+            high_watermark: self.high_watermark,
+            last_stable_offset: self.last_stable,
+            log_start_offset: self.log_start,
+            aborted: None,
+            found,
+        }
+    }
+
     fn end(self, isolation: Isolation) -> Offset {
         match isolation {
             Isolation::ReadUncommitted => self.high_watermark,
@@ -65,13 +75,14 @@ impl ReadWatch {
             return None;
         }
         state.add_reader_of(read);
-        Some(ReadReply {
-            high_watermark: view.high_watermark,
-            last_stable_offset: view.last_stable,
-            log_start_offset: view.log_start,
-            aborted: None,
-            found: Ok(ReadFrom::Nowhere),
-        })
+        Some(view.reply(Ok(ReadFrom::Nowhere)))
+    }
+
+    /// Answers a read below the start of the local log.
+    pub(super) fn read_before_start(&self, read: &Read) -> Option<ReadReply> {
+        let view = self.state().view.filter(|it| read.offset < it.log_start)?;
+        check_epoch(read.current_leader_epoch, view.epoch).ok()?;
+        Some(view.reply(Err(ErrorCode::OffsetOutOfRange.into())))
     }
 
     /// Publishes the offsets of a sleeping replica.
@@ -138,6 +149,11 @@ impl ReadPublisher {
             high_watermark: log.high_watermark(),
             last_stable: log.last_stable_offset(),
         }));
+    }
+
+    /// Readers have to ask the replica.
+    pub fn withdraw(&self) {
+        self.watch.clear();
     }
 
     /// Lets the reader wait, after the replica has planned its read.

@@ -9,7 +9,8 @@ use crate::exit_guard::ExitGuard;
 use crate::log_limiter::LogLimiter;
 use crate::status::{gauge, ActorStatus, Gauges};
 use klamm_engine::supervision::Asleep;
-use klamm_model::{BrokerId, LeaderEpoch, LogSummary, Offset, PartitionId, TopicId};
+use klamm_engine::tier::LocalLog;
+use klamm_model::{lock, BrokerId, LeaderEpoch, LogSummary, Offset, PartitionId, TopicId};
 use klamm_storage::log::{Log, LogError};
 
 /// A replica's identity, and where it reports to.
@@ -52,6 +53,11 @@ pub struct PartitionGauges {
     high_watermark: AtomicI64,
     last_stable: AtomicI64,
     size_bytes: AtomicU64,
+    sealed_end: AtomicI64,
+    /// An offset, and how many bytes followed it when retention last ran.
+    backlog: Mutex<(Offset, u64)>,
+    /// Whether writes are refused, because uploads fail and the disk is nearly full.
+    is_backlog_full: AtomicBool,
     /// What clients have written and read since the last report to the controller.
     unreported_bytes: AtomicU64,
     acknowledged_unsynced: AtomicBool,
@@ -129,6 +135,7 @@ impl PartitionGauges {
         self.high_watermark.store(high_watermark.0, Relaxed);
         self.last_stable.store(log.last_stable_offset().0, Relaxed);
         self.size_bytes.store(log.size_bytes(), Relaxed);
+        self.sealed_end.store(log.sealed_end().0, Relaxed);
     }
 
     pub(super) fn update_asleep(&self, asleep: &Asleep, log: &LogSummary) {
@@ -171,7 +178,36 @@ impl PartitionGauges {
         BrokerId(self.leader.load(Relaxed))
     }
 
-    /// The first record that can be read.
+    /// The log as of its last change. The bucket has the records below `uploaded_to`.
+    pub(crate) fn local_log(&self, uploaded_to: Offset) -> LocalLog {
+        let (measured_from, backlog_bytes) = *lock(&self.backlog);
+        LocalLog {
+            start: self.log_start(),
+            stable_end: Offset(self.last_stable.load(Relaxed)).min(self.synced()),
+            sealed_end: Offset(self.sealed_end.load(Relaxed)),
+            end: self.log_end(),
+            bytes: self.size_bytes(),
+            backlog_bytes: if measured_from == uploaded_to {
+                backlog_bytes
+            } else {
+                0
+            },
+        }
+    }
+
+    pub(super) fn set_backlog(&self, from: Offset, bytes: u64) {
+        *lock(&self.backlog) = (from, bytes);
+    }
+
+    pub(crate) fn set_backlog_full(&self, is_so: bool) {
+        self.is_backlog_full.store(is_so, Relaxed);
+    }
+
+    pub(super) fn is_backlog_full(&self) -> bool {
+        self.is_backlog_full.load(Relaxed)
+    }
+
+    /// The first record of the local log.
     pub fn log_start(&self) -> Offset {
         Offset(self.log_start.load(Relaxed))
     }

@@ -5,7 +5,8 @@ use super::messages::{EpochEnd, FindEpochEnd, FindOffset, ReadReply};
 use klamm_engine::replica::check_epoch;
 use klamm_model::{LeaderEpoch, LogSummary, Refusal, Timestamp};
 use klamm_protocol::list_offsets::{
-    EARLIEST_LOCAL_TIMESTAMP, EARLIEST_TIMESTAMP, LATEST_TIMESTAMP, MAX_TIMESTAMP,
+    EARLIEST_LOCAL_TIMESTAMP, EARLIEST_PENDING_UPLOAD_TIMESTAMP, EARLIEST_TIMESTAMP,
+    LATEST_TIERED_TIMESTAMP, LATEST_TIMESTAMP, MAX_TIMESTAMP,
 };
 use klamm_storage::log::TimestampedOffset;
 
@@ -37,6 +38,7 @@ impl SleepingLeader {
             EARLIEST_TIMESTAMP | EARLIEST_LOCAL_TIMESTAMP => {
                 found_at(log.start, log.first_epoch.unwrap_or(self.epoch))
             }
+            LATEST_TIERED_TIMESTAMP | EARLIEST_PENDING_UPLOAD_TIMESTAMP => NOTHING_FOUND,
             MAX_TIMESTAMP | Timestamp(0..) if log.is_empty() => NOTHING_FOUND,
             _ => return None,
         }))

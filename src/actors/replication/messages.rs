@@ -1,5 +1,6 @@
 //! The messages between a leader and its followers on other nodes, in the form in which they are sent.
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use klamm_engine::replica::{Ack, Mismatch, Push};
@@ -13,6 +14,9 @@ pub struct PushMessage {
     pub push: Push,
     /// Whole batches, byte for byte as in the leader's log.
     pub records: Records,
+    /// The producers before the records, in a push at the start of a tiered log.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub seed: Option<Bytes>,
 }
 
 /// A follower's reply to a push. One of the two fields is set.

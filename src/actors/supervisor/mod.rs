@@ -34,7 +34,7 @@ use tokio_util::sync::DropGuard;
 use crate::handle::Handle;
 use crate::partition::{
     Closing, Directory, HandleFactory, IsrProposer, LocalTopic, LogKeeper, PartitionFollower,
-    PartitionHandle, PartitionLeader, Update,
+    PartitionHandle, PartitionLeader, Tiering, Update,
 };
 use crate::status::{ActorStatus, State};
 use klamm_engine::metadata::{MetadataImage, TopicConfig};
@@ -253,6 +253,11 @@ impl Supervisor {
         );
         let keeper = LogKeeper::new(
             log,
+            Tiering::new(
+                id,
+                Arc::new(resources.controller.clone()),
+                assignment.config.clone(),
+            ),
             resources.settings.keep,
             self.retention_clock,
             resources.workers.clone(),

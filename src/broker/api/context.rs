@@ -16,6 +16,7 @@ use klamm_actors::log_dir::LogDir;
 use klamm_actors::partition::{PartitionHandle, Partitions};
 use klamm_actors::peer::Peers;
 use klamm_actors::status::Registry;
+use klamm_actors::tier::{TieredLog, Tiers};
 use klamm_actors::transactions::Transactions;
 use klamm_engine::group;
 use klamm_engine::metadata::broker_configs::StaticConfig;
@@ -74,6 +75,8 @@ pub struct Replicas {
     pub log_dir: LogDir,
     /// Verifies the logs, and knows which are damaged.
     pub integrity: Integrity,
+    /// The records in the bucket.
+    pub tiers: Arc<Tiers>,
     /// The threads that check compressed batches.
     pub checkers: Checkers,
     /// For topics that validate their records.
@@ -163,6 +166,11 @@ impl Replicas {
         handle
             .cloned()
             .ok_or_else(|| self.no_replica(topic, partition))
+    }
+
+    /// The same replica, with the records that are only in the bucket.
+    pub(crate) fn log(&self, topic: &str, partition: i32) -> Result<TieredLog<'_>, Refusal> {
+        Ok(self.tiers.log(self.replica(topic, partition)?))
     }
 
     /// The reason why this broker has no replica of a partition. It doesn't contain the topic's name, since a request

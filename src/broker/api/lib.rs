@@ -20,6 +20,7 @@ mod limits;
 pub mod quotas;
 mod records;
 mod refusals;
+mod remote;
 mod replicas;
 pub mod request_times;
 pub mod response_memory;

@@ -13,8 +13,8 @@ use klamm_protocol::{
     describe_balance, describe_client_quotas, describe_integrity, describe_log_dirs,
     describe_quorum, describe_roles, describe_traces, describe_user_scram_credentials,
     inspect_actors, list_config_resources, list_denials, list_partition_reassignments,
-    readmit_voter, remove_raft_voter, revoke_tokens, unregister_broker, update_features,
-    verify_log, ApiKey, Request, Response,
+    readmit_voter, remove_raft_voter, restore, revoke_tokens, start_backup, unregister_broker,
+    update_features, verify_log, ApiKey, Request, Response,
 };
 
 /// The most parts of a response that repeat the message, which is much larger than a part of the request.
@@ -95,6 +95,8 @@ refusals! { |error|
     ListPartitionReassignments(_) => with_error!(error.next(), list_partition_reassignments::Response),
     DescribeIntegrity(_) => with_error!(error.next(), describe_integrity::Response),
     VerifyLog(_) => with_error!(error.next(), verify_log::Response),
+    StartBackup(_) => with_error!(error.next(), start_backup::Response),
+    Restore(_) => with_error!(error.next(), restore::Response),
     ReadmitVoter(_) => with_error!(error.next(), readmit_voter::Response),
     RemoveRaftVoter(_) => with_error!(error.next(), remove_raft_voter::Response),
     RevokeTokens(_) => with_error!(error.next(), revoke_tokens::Response),

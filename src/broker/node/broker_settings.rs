@@ -225,8 +225,8 @@ const SETTINGS: &[Setting] = &[
     Setting {
         name: "remote.log.storage.system.enable",
         kind: ConfigKind::Boolean,
-        value: |_| text(false),
-        doc: "Whether remote storage is supported.",
+        value: |c| text(c.remote.url.is_some()),
+        doc: "Whether the broker has a bucket.",
     },
     Setting {
         name: "socket.request.max.bytes",

@@ -18,6 +18,9 @@ pub enum NodeError {
     /// A value of the config can't be used.
     #[error(transparent)]
     Config(#[from] ConfigError),
+    /// `[remote]` can't be used.
+    #[error("{0}")]
+    Remote(String),
     /// The files in `[tls]` can't be used.
     #[error("can't use the certificate in [tls]: {0}")]
     Certificate(#[from] TlsError),

@@ -44,6 +44,7 @@ use klamm_actors::supervisor::{NodeResources, SupervisorHandle};
 use klamm_api::ApiContext;
 use klamm_config::Config;
 use klamm_model::Incarnation;
+use klamm_remote::Archive;
 use klamm_server::NodeListener;
 use klamm_services::NodeHandle;
 use klamm_web::Web;
@@ -61,11 +62,17 @@ use links::Links;
 use listeners::BoundListener;
 use membership::{has_other_nodes, leave};
 
-/// Checks what a start checks of a valid config before it opens the data directory, and logs the same warnings.
+/// Checks what a start checks of a valid config before it opens the data directory, and logs the same warnings. It also
+/// tries the bucket, without which a broker would start.
 pub fn check(config: &Config) -> Result<(), NodeError> {
     security::authentication(config)?;
     certificate::check(config)?;
     broker_settings::broker_defaults(config).map_err(NodeError::Defaults)?;
+    if let Some(archive) = Archive::open(&config.remote).map_err(NodeError::Remote)? {
+        process::runtime()
+            .block_on(archive.check())
+            .map_err(|error| NodeError::Remote(error.to_string()))?;
+    }
     Ok(())
 }
 

@@ -39,6 +39,7 @@ use klamm_actors::peer::Peers;
 use klamm_actors::replication::{keep_throttles, Replicator};
 use klamm_actors::service::{OnFailure, Services};
 use klamm_actors::supervisor::{NodeResources, SupervisorHandle};
+use klamm_actors::tier::{TierSetup, Tiers};
 use klamm_api::{
     ApiContext, Checkers, Cluster, Coordinators, InternalTopics, ProducerIds, Replicas,
 };
@@ -49,6 +50,7 @@ use klamm_engine::metadata::BrokerDefaults;
 use klamm_model::{ClusterId, Incarnation, PartitionId, Uptime};
 use klamm_protocol::peer::Kind;
 use klamm_raft::Raft;
+use klamm_remote::Archive;
 use klamm_security::authentication::AuthenticationSettings;
 use klamm_server::NodeListener;
 use klamm_services::{Broker, NodeHandle, SchemaRegistry, Setup};
@@ -80,6 +82,7 @@ impl Node {
         guard: AccidentGuard,
     ) -> Result<Node, NodeError> {
         let security = Security::start(&config, &services)?;
+        let archive = Archive::open(&config.remote).map_err(NodeError::Remote)?;
         protect_new_data(&config.node.data_dir);
         let mut data_dir = DataDir::open(Arc::new(RealFs), &config.node.data_dir)?;
         data_dir.check_node(config.node.id)?;
@@ -103,9 +106,14 @@ impl Node {
         warn_of_overrides(&defaults.as_of(&image, Some(node)));
         let resources = member.start_replicas(data_dir, logs, &control, defaults)?;
         member.start_balancing(control.balancing.clone());
+        let tiers = member.start_tiers(&resources, archive).await;
         let own_security = security.own_client(&member.config);
-        let context =
-            Arc::new(member.api_context(&resources, control.balancing, security.authentication)?);
+        let context = Arc::new(member.api_context(
+            &resources,
+            control.balancing,
+            tiers,
+            security.authentication,
+        )?);
         let node_listener = member.serve_nodes(&context);
         let dialer = local_client::dialer(&context.cluster, node_listener.clone(), own_security);
         member.web.joined(JoinedBroker {
@@ -409,6 +417,18 @@ impl Member {
         self.services.start("disk_watch", OnFailure::Restart, watch);
     }
 
+    async fn start_tiers(&self, resources: &NodeResources, archive: Option<Archive>) -> Arc<Tiers> {
+        let setup = TierSetup {
+            cluster: self.cluster_id.clone(),
+            config: self.config.remote.clone(),
+            controller: resources.controller.clone(),
+            partitions: resources.partitions.clone(),
+            log_dir: LogDir::new(resources.file_system.clone(), &self.config.node.data_dir),
+            restored_connector: klamm_worker::restored_connector,
+        };
+        Tiers::start(setup, archive, &self.front, runtime).await
+    }
+
     fn start_balancing(&self, balancing: Balancing) {
         if let Some(links) = &self.links {
             balancing.serve(&links.handlers);
@@ -457,6 +477,7 @@ impl Member {
         &self,
         resources: &Arc<NodeResources>,
         balancing: Balancing,
+        tiers: Arc<Tiers>,
         authentication: AuthenticationSettings,
     ) -> Result<ApiContext, NodeError> {
         let config = &self.config;
@@ -483,6 +504,7 @@ impl Member {
                 partitions: resources.partitions.clone(),
                 log_dir: LogDir::new(resources.file_system.clone(), &config.node.data_dir),
                 integrity: integrity::start(config, resources, &self.services, handlers),
+                tiers,
                 checkers: Checkers::start(cores())?,
                 schemas: self.schemas.clone(),
                 fetch_sessions: Arc::default(),

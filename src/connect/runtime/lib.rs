@@ -27,6 +27,8 @@ mod task;
 mod thread;
 mod worker;
 
+pub use state::restored_connector;
+
 use std::sync::Arc;
 
 use tokio::sync::SetOnce;

@@ -45,6 +45,7 @@ mod offsets;
 mod pending;
 mod rebalance;
 mod records;
+mod restored;
 mod settings;
 mod shard;
 mod state;
@@ -73,6 +74,7 @@ pub use messages::{
 pub use records::GroupRecord;
 
 pub use crate::coordinator::partition_of;
+pub use restored::restored_offset;
 pub use settings::GroupSettings;
 pub use shard::{GroupShard, Purpose};
 pub use state::{ConsumerGroupState, GroupProtocol, GroupState};

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::sweep::{of_topic, Sweep, CHANGES_PER_PROPOSAL_MAX};
+use super::tier_configs::check_tiering;
 use super::topic_config::check_altered;
 use super::valid_value::list_items;
 use super::{
@@ -92,6 +93,7 @@ fn set_configs(
     limits: &MetadataLimits,
 ) -> Result<Vec<MetadataCommand>, Refusal> {
     check_altered(&topic.configs, &configs, limits)?;
+    check_tiering(image, &topic.configs, &configs, defaults)?;
     if let Some(internal) = image.compacted_topic(topic.name.as_str()) {
         let inherited = defaults.for_topic(&topic.name, topic.id);
         protection::check_configs(internal, &topic.configs, &configs, &inherited)?;

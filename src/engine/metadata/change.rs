@@ -34,13 +34,17 @@ use super::readmit_voter::readmit_voter;
 use super::reassign::{reassign_partition, Reassignment, ReplicationFactor};
 use super::recover_partition::{depose_leader, recover_partition, LossOfRecords, Survey};
 use super::register_broker::{register_broker, BrokerRegistration};
+use super::remote::RemoteCommand;
+use super::restore::RestoredTopic;
 use super::sweep::is_full;
+use super::tier_configs::check_new_topic;
 use super::token_key::set_token_key;
 use super::unregister_broker::unregister_broker;
 use super::voters::{add_voter, remove_voter, QuorumStatus, VoterKey};
 use super::{
     BrokerDefaults, BrokerEpoch, BrokerState, MetadataCommand, MetadataImage, MetadataLimits,
-    Refusal, VERSION_OF_ACCESS, VERSION_OF_QUOTAS, VERSION_OF_RECOVERY, VERSION_OF_VOTER_CHANGES,
+    Refusal, VERSION_OF_ACCESS, VERSION_OF_QUOTAS, VERSION_OF_RECOVERY, VERSION_OF_TIERING,
+    VERSION_OF_VOTER_CHANGES,
 };
 use klamm_model::{
     Acl, AclFilter, BrokerId, DirectoryId, LeaderEpoch, PartitionId, RoleChange, TokenKey,
@@ -212,6 +216,12 @@ pub enum Change {
         /// The leader's epoch. The change is refused if it isn't the current one.
         seen: LeaderEpoch,
     },
+    /// Changes what is known of the bucket.
+    Remote(RemoteCommand),
+    /// Creates a topic from a backup.
+    RestoreTopic(RestoredTopic),
+    /// Applies a part of [`MetadataImage::settings_to_restore`].
+    RestoreSettings(Vec<MetadataCommand>),
 }
 
 /// Whether a change is applied or only validated.
@@ -287,6 +297,9 @@ impl Change {
             | Change::SetTokenKey { .. }
             | Change::AddVoter(_)
             | Change::RemoveVoter(_)
+            | Change::Remote(_)
+            | Change::RestoreTopic(_)
+            | Change::RestoreSettings(_)
             | Change::ReserveNodeId { .. } => 1,
         }
     }
@@ -310,6 +323,9 @@ impl Change {
             }
             Change::AlterGroupConfigs(_) => Some(VERSION_OF_DYNAMIC_DEFAULTS),
             Change::DeposeLeader { .. } => Some(VERSION_OF_RECOVERY),
+            Change::Remote(_) | Change::RestoreTopic(_) | Change::RestoreSettings(_) => {
+                Some(VERSION_OF_TIERING)
+            }
             _ => None,
         }
     }
@@ -388,7 +404,12 @@ impl Change {
             ..
         } = settings;
         match self {
-            Change::CreateTopics(topics) => create_topics(image, topics, *new_topics, limits),
+            Change::CreateTopics(topics) => {
+                let created = create_topics(image, topics, *new_topics, limits).into_iter();
+                created
+                    .map(|it| check_new_topic(image, it?, defaults))
+                    .collect()
+            }
             Change::DeleteTopics(topics) => delete_topics(image, topics),
             Change::CreatePartitions(topics) => create_partitions(image, topics, limits),
             Change::ReplaceTopicConfigs(topics) => {
@@ -487,6 +508,11 @@ impl Change {
                 seen,
             } => depose_leader(image, *partition, *follower, *seen),
             Change::SetTokenKey { key, replace } => Ok(set_token_key(image, key, *replace)),
+            Change::Remote(command) => command.decide(image),
+            Change::RestoreTopic(topic) => topic
+                .decide(image, settings)
+                .and_then(|it| check_new_topic(image, it, defaults)),
+            Change::RestoreSettings(commands) => Ok(commands.clone()),
             Change::AddVoter(key) => add_voter(image, quorum, *key),
             Change::RemoveVoter(key) => remove_voter(image, quorum, *key),
             Change::ReserveNodeId { above } => reserve_node_id(image, quorum, *above),

@@ -32,6 +32,7 @@
 //! | 12 | `SetVoters`, `ReserveNodeId`; `BootstrapCluster` turns balancing on |
 //! | 13 | `SetGroupConfigs`; broker configs for the cleaner and for the defaults of topics |
 //! | 14 | logs are compared before a replica from outside the ISR is elected; the broker config `default.replication.factor` |
+//! | 15 | `Remote`; tiered topics |
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -41,7 +42,9 @@ use super::broker_catalogue::{DEFAULT_REPLICATION_FACTOR, PLACEMENT_KEYS};
 use super::config_catalogue::is_new_to_earlier_builds;
 use super::internal_topics::InternalTopic;
 use super::mirror_configs::is_mirror_config;
+use super::remote::RemoteCommand;
 use super::schema_configs::is_schema_config;
+use super::tier_configs::needs_tiering;
 use super::voters::Voters;
 use super::{BrokerEpoch, BrokerList, BrokerState, Endpoint, Outage};
 use klamm_model::{
@@ -51,7 +54,7 @@ use klamm_model::{
 };
 
 /// The latest metadata version that this build supports.
-pub const METADATA_VERSION: u16 = 14;
+pub const METADATA_VERSION: u16 = 15;
 /// The first version in which brokers are fenced and partitions have epochs.
 pub(super) const VERSION_OF_FENCING: u16 = 2;
 const VERSION_OF_READMISSION: u16 = 3;
@@ -77,6 +80,8 @@ pub(super) const VERSION_OF_BALANCING: u16 = 12;
 pub(super) const VERSION_OF_DYNAMIC_DEFAULTS: u16 = 13;
 /// The first version whose brokers report where their logs end.
 pub const VERSION_OF_RECOVERY: u16 = 14;
+/// The first version with a bucket.
+pub const VERSION_OF_TIERING: u16 = 15;
 
 /// One change of the metadata, as decided by the controller.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -271,6 +276,8 @@ pub enum MetadataCommand {
         /// Names of configs that are reset to their defaults.
         removed: BTreeSet<String>,
     },
+    /// Changes what is known of the bucket.
+    Remote(RemoteCommand),
 }
 
 impl MetadataCommand {
@@ -307,6 +314,7 @@ impl MetadataCommand {
             MetadataCommand::SetVoters { .. } | MetadataCommand::ReserveNodeId { .. } => {
                 VERSION_OF_VOTER_CHANGES
             }
+            MetadataCommand::Remote(_) => VERSION_OF_TIERING,
             MetadataCommand::SetMetadataVersion { version } => *version,
         }
     }
@@ -316,6 +324,13 @@ fn version_of_broker_configs(configs: &BTreeMap<String, String>) -> u16 {
     let is_of_placement = |name| PLACEMENT_KEYS.iter().any(|key| key.name == name);
     match configs.keys().all(is_of_placement) {
         true => VERSION_OF_BROKER_CONFIGS,
+        false
+            if configs
+                .iter()
+                .any(|(name, value)| needs_tiering(name, value)) =>
+        {
+            VERSION_OF_TIERING
+        }
         false if configs.contains_key(DEFAULT_REPLICATION_FACTOR) => VERSION_OF_RECOVERY,
         false => VERSION_OF_DYNAMIC_DEFAULTS,
     }
@@ -330,7 +345,9 @@ fn version_of_configs(configs: &BTreeMap<String, String>) -> u16 {
 
 /// The metadata version that a node must support to apply this topic config.
 fn version_of_config(name: &str, value: &str) -> u16 {
-    if is_mirror_config(name) {
+    if needs_tiering(name, value) {
+        VERSION_OF_TIERING
+    } else if is_mirror_config(name) {
         VERSION_OF_MIRRORS
     } else if is_schema_config(name) {
         VERSION_OF_SCHEMA_VALIDATION

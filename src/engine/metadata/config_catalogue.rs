@@ -32,9 +32,6 @@ pub(super) const MAX_MESSAGE_BYTES: &str = "max.message.bytes";
 pub(super) const CLEANUP_POLICY: &str = "cleanup.policy";
 pub(super) const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 
-/// Kafka's error message when remote storage is disabled.
-const NO_REMOTE_STORAGE: &str = "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage.";
-
 /// All topic configs, by name.
 pub static TOPIC_CONFIG_KEYS: &[ConfigKey] = &[
     ConfigKey {
@@ -270,6 +267,22 @@ pub static TOPIC_CONFIG_KEYS: &[ConfigKey] = &[
         valid: Valid::TrueOrFalse,
     },
     ConfigKey {
+        name: "remote.copy.lag.bytes",
+        kind: ConfigKind::Long,
+        default: "-1",
+        broker_synonym: "log.remote.copy.lag.bytes",
+        doc: "A segment is uploaded when this much follows it, or after remote.copy.lag.ms; -1 means the local retention.",
+        valid: Valid::AtLeast(-1),
+    },
+    ConfigKey {
+        name: "remote.copy.lag.ms",
+        kind: ConfigKind::Long,
+        default: "0",
+        broker_synonym: "log.remote.copy.lag.ms",
+        doc: "A segment is uploaded when it has this age, or after remote.copy.lag.bytes; -1 means the local retention.",
+        valid: Valid::AtLeast(-1),
+    },
+    ConfigKey {
         name: "remote.log.copy.disable",
         kind: ConfigKind::Boolean,
         default: "false",
@@ -290,8 +303,8 @@ pub static TOPIC_CONFIG_KEYS: &[ConfigKey] = &[
         kind: ConfigKind::Boolean,
         default: "false",
         broker_synonym: "",
-        doc: "Whether old segments are moved to remote storage. Klamm has none, so 'true' is refused, as it is by Kafka without remote storage.",
-        valid: Valid::OnlyFalse(NO_REMOTE_STORAGE),
+        doc: "Whether old segments are moved to the bucket. All brokers need remote.url.",
+        valid: Valid::TrueOrFalse,
     },
     ConfigKey {
         name: "retention.bytes",
@@ -354,14 +367,9 @@ pub static TOPIC_CONFIG_KEYS: &[ConfigKey] = &[
 /// Configs without an effect. They are stored, so that tools can read back what they have set.
 const WITHOUT_EFFECT: &[&str] = &[
     "file.delete.delay.ms",
-    "local.retention.bytes",
-    "local.retention.ms",
     "log.cleaner.io.buffer.load.factor",
     "log.cleaner.io.buffer.size",
     "preallocate",
-    "remote.log.copy.disable",
-    "remote.log.delete.on.disable",
-    "remote.storage.enable",
     "segment.index.bytes",
     "segment.jitter.ms",
 ];
@@ -374,7 +382,9 @@ pub(super) fn is_new_to_earlier_builds(name: &str, value: &str) -> bool {
         "flush.messages" | "flush.ms" => true,
         "compression.type" => value.trim() != "producer",
         _ => {
-            name.starts_with("compression.")
+            ["compression.", "local.", "remote."]
+                .iter()
+                .any(|it| name.starts_with(it))
                 || ConfigKey::find(name).is_ok_and(|key| !key.has_effect())
         }
     }

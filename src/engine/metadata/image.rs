@@ -10,6 +10,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::command::VERSION_OF_FENCING;
+use super::remote::RemoteState;
 use super::topics::Topics;
 use super::voters::Voters;
 use super::{Partition, ProposalId, ReplicaCounts, Topic, TopicDelta, METADATA_VERSION};
@@ -150,6 +151,7 @@ pub struct MetadataImage {
     pub(super) reserved_node_id: Option<BrokerId>,
     /// Whether a build with the balancer has founded the cluster.
     pub(super) balances_by_default: bool,
+    pub(super) remote: Arc<RemoteState>,
 }
 
 type BrokerConfigs = BTreeMap<Option<BrokerId>, BTreeMap<String, String>>;
@@ -363,6 +365,8 @@ struct StoredImage {
     reserved_node_id: Option<BrokerId>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     group_configs: Arc<GroupConfigs>,
+    #[serde(default, skip_serializing_if = "RemoteState::is_unused")]
+    remote: Arc<RemoteState>,
 }
 
 impl From<StoredImage> for MetadataImage {
@@ -385,6 +389,7 @@ impl From<StoredImage> for MetadataImage {
             retired_directories: stored.retired_directories,
             reserved_node_id: stored.reserved_node_id,
             balances_by_default: stored.balances_by_default,
+            remote: stored.remote,
         }
     }
 }
@@ -409,6 +414,7 @@ impl From<MetadataImage> for StoredImage {
             retired_directories: image.retired_directories,
             reserved_node_id: image.reserved_node_id,
             balances_by_default: image.balances_by_default,
+            remote: image.remote,
         }
     }
 }

@@ -59,11 +59,14 @@ pub mod reassign;
 pub mod recover;
 pub mod recover_partition;
 pub mod register_broker;
+pub mod remote;
 mod replay;
 mod replay_access;
+pub mod restore;
 mod schema_configs;
 mod sweep;
 pub mod throttles;
+mod tier_configs;
 mod token_key;
 mod topic_config;
 mod topics;
@@ -79,7 +82,8 @@ pub use broker_defaults::BrokerDefaults;
 pub use broker_list::BrokerList;
 pub use command::{
     MetadataCommand, PartitionChange, METADATA_VERSION, VERSION_OF_ACCESS, VERSION_OF_CONNECT,
-    VERSION_OF_QUOTAS, VERSION_OF_RECOVERY, VERSION_OF_TRANSACTIONS, VERSION_OF_VOTER_CHANGES,
+    VERSION_OF_QUOTAS, VERSION_OF_RECOVERY, VERSION_OF_TIERING, VERSION_OF_TRANSACTIONS,
+    VERSION_OF_VOTER_CHANGES,
 };
 pub use config_catalogue::{ConfigKey, TOPIC_CONFIG_KEYS};
 pub use config_entry::{ConfigEntry, ConfigOrigin, ConfigSynonym};
@@ -91,6 +95,7 @@ pub use partition::{Outage, Partition};
 pub use partition_list::PartitionList;
 pub use proposal::{Proposal, ProposalId, Replayed, SessionId};
 pub use sweep::CHANGES_PER_PROPOSAL_MAX;
+pub use tier_configs::TierConfig;
 pub use topic_config::{CleanupPolicy, Compression, TimestampType, TopicConfig};
 pub(crate) use topics::partition_ids_of;
 pub use topics::{ReplicaCounts, Topic, TopicDelta};

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
+use super::remote::RemoteCommand;
 use super::{BrokerState, MetadataCommand, MetadataImage, PartitionChange};
 use klamm_model::{
     plural, quota_value, Acl, BrokerId, PatternType, Permission, RoleChange, TopicId,
@@ -61,6 +62,9 @@ impl Narrator<'_> {
                 format!("readmitted voter {voter} with metadata directory {directory}")
             }
             SetVoters { voters, .. } => format!("changed the voters to {}", list(voters.keys())),
+            Remote(RemoteCommand::Register { broker, .. }) => format!("broker {broker} has the cluster's bucket"),
+            Remote(RemoteCommand::Unregister { broker }) => format!("broker {broker} no longer has the cluster's bucket"),
+            Remote(RemoteCommand::Forget { topic }) => format!("purged the objects of the deleted topic with id {topic}"),
             ReserveNodeId { id } => format!("reserved the id {id} for a new node"),
             CreateTopic { name, id, partitions, configs } => new_topic(name, *id, partitions, configs),
             DeleteTopic { id } => format!("deleted topic {} (id {id})", self.name(*id)),
@@ -84,7 +88,7 @@ impl Narrator<'_> {
             }
             ChangePartitions { topic, changes } => return self.describe_partitions(*topic, changes),
             // Routine, and of no consequence for anybody.
-            AllocateProducerIds { .. } => return,
+            AllocateProducerIds { .. } | Remote(_) => return,
             SetCredential { user, mechanism, .. } => {
                 format!("set the {} password of user {user:?}", mechanism.name())
             }

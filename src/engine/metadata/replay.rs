@@ -81,6 +81,7 @@ impl MetadataImage {
             }
             C::ChangePartitions { topic, changes } => self.change_partitions(*topic, changes),
             C::ReadmitVoter { voter, directory } => self.readmit_voter(*voter, *directory),
+            C::Remote(command) => self.replay_remote(command),
             C::SetVoters { voters, retired } => self.set_voters(voters, *retired),
             C::ReserveNodeId { id } => self.reserved_node_id = self.reserved_node_id.max(Some(*id)),
             C::SetMetadataVersion { version } => {
@@ -142,6 +143,7 @@ impl MetadataImage {
     fn unregister_broker(&mut self, id: BrokerId, epoch: BrokerEpoch) {
         if self.brokers.get(&id).is_some_and(|b| b.epoch == epoch) {
             Arc::make_mut(&mut self.brokers).remove(&id);
+            Arc::make_mut(&mut self.remote).brokers.remove(&id);
         }
     }
 
@@ -180,7 +182,8 @@ impl MetadataImage {
     }
 
     fn delete_topic(&mut self, id: TopicId) {
-        if self.topics.remove(id).is_some() {
+        if let Some(topic) = self.topics.remove(id) {
+            self.await_purge(topic);
             self.remember_deleted(id);
         }
     }
@@ -207,12 +210,16 @@ impl MetadataImage {
         set: &BTreeMap<String, String>,
         removed: &BTreeSet<String>,
     ) {
+        let tiered = self.topic(id).filter(|it| it.is_tiered()).cloned();
         if let Some(configs) = self.topics.configs_mut(id) {
             change_configs(configs, set, removed);
         }
+        if let Some(topic) = tiered.filter(|_| self.topic(id).is_some_and(|it| !it.is_tiered())) {
+            self.end_tiering(&topic);
+        }
     }
 
-    fn change_leader(&mut self, id: PartitionId, leader: BrokerId, epoch: LeaderEpoch) {
+    pub(super) fn change_leader(&mut self, id: PartitionId, leader: BrokerId, epoch: LeaderEpoch) {
         let fits = |now: &&Partition| {
             now.leader_epoch < epoch && (leader == BrokerId::NONE || now.replicas.contains(&leader))
         };

@@ -11,11 +11,11 @@ use super::schema_configs::{is_schema_config, schema_rules};
 use super::throttles::ThrottledReplicas;
 use super::valid_value::{invalid, list_items};
 use super::{
-    BrokerDefaults, ConfigEntry, ConfigKey, ConfigOrigin, MetadataLimits, Refusal, Topic,
-    TOPIC_CONFIG_KEYS,
+    BrokerDefaults, ConfigEntry, ConfigKey, ConfigOrigin, MetadataLimits, Refusal, TierConfig,
+    Topic, TOPIC_CONFIG_KEYS,
 };
 use crate::replica::FlushLimits;
-use klamm_model::{ErrorCode, SchemaRules};
+use klamm_model::{ErrorCode, RetentionLimits, SchemaRules};
 
 pub use klamm_model::TimestampType;
 
@@ -122,6 +122,8 @@ pub struct TopicConfig {
     pub segment_bytes: i32,
     /// `segment.ms`: the age at which a new segment starts, regardless of the size of the current one.
     pub segment_ms: i64,
+    /// `None` unless `remote.storage.enable` is set.
+    pub tier: Option<TierConfig>,
 }
 
 impl TopicConfig {
@@ -134,11 +136,17 @@ impl TopicConfig {
     /// there can only come from a later version, and counts as not set.
     pub fn resolve(set: &BTreeMap<String, String>, defaults: &BrokerDefaults) -> TopicConfig {
         let effective = |name: &str| effective(name, set, defaults);
-        let long = |name| effective(name).trim().parse().unwrap_or(i64::MAX);
+        let long = |name| TopicConfig::configured_number(name, set, defaults);
         let int = |name| i32::try_from(long(name)).unwrap_or(i32::MAX);
         let mirror_source = mirror_source(set);
+        let (tier, policy) = (
+            TierConfig::resolve(set, long),
+            TopicConfig::configured_policy(set, defaults),
+        );
         // With an empty policy, everything is kept. A mirror deletes what its source has deleted.
-        let keeps_all = list_items(effective(CLEANUP_POLICY)).is_empty() || mirror_source.is_some();
+        let keeps_all = list_items(effective(CLEANUP_POLICY)).is_empty()
+            || mirror_source.is_some()
+            || (tier.is_some() && !policy.deletes());
         let limit = |name| Some(long(name)).filter(|n| *n >= 0 && !keeps_all);
         let timestamp_type = match effective("message.timestamp.type").trim() {
             "LogAppendTime" => TimestampType::LogAppendTime,
@@ -167,7 +175,8 @@ impl TopicConfig {
             parsed.unwrap_or(ThrottledReplicas::These(BTreeSet::new()))
         };
         TopicConfig {
-            cleanup_policy: CleanupPolicy::of(effective(CLEANUP_POLICY)),
+            // A tiered topic isn't compacted, even if that becomes the brokers' default.
+            cleanup_policy: tier.map_or(policy, |_| CleanupPolicy::Delete),
             compression,
             delete_retention_ms: long("delete.retention.ms"),
             flush: FlushLimits {
@@ -191,7 +200,34 @@ impl TopicConfig {
             schema_rules: schema_rules(effective),
             segment_bytes: int("segment.bytes"),
             segment_ms: long("segment.ms"),
+            tier,
         }
+    }
+
+    /// `retention.ms` and `retention.bytes`.
+    pub fn retention(&self) -> RetentionLimits {
+        RetentionLimits {
+            ms: self.retention_ms,
+            bytes: self.retention_bytes.map(i64::unsigned_abs),
+        }
+    }
+
+    pub(super) fn configured_policy(
+        set: &BTreeMap<String, String>,
+        defaults: &BrokerDefaults,
+    ) -> CleanupPolicy {
+        CleanupPolicy::of(effective(CLEANUP_POLICY, set, defaults))
+    }
+
+    pub(super) fn configured_number(
+        name: &str,
+        set: &BTreeMap<String, String>,
+        defaults: &BrokerDefaults,
+    ) -> i64 {
+        effective(name, set, defaults)
+            .trim()
+            .parse()
+            .unwrap_or(i64::MAX)
     }
 
     /// Only `min.insync.replicas`. Elections need it once for each topic, and there may be thousands of topics.

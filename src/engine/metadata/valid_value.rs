@@ -38,8 +38,6 @@ pub(super) enum Valid {
     /// Exactly one of these words. For a list: any number of them, including none.
     Words(&'static [&'static str]),
     TrueOrFalse,
-    /// Only `false`. The text is the error message for `true`.
-    OnlyFalse(&'static str),
     /// `*`, or a comma-separated list of `partition:broker`.
     Replicas,
     SchemaValidation,
@@ -94,10 +92,6 @@ impl Valid {
             }
             Valid::Words(words) => word_error(trimmed, words),
             Valid::TrueOrFalse => boolean_error(trimmed),
-            Valid::OnlyFalse(why) if trimmed.eq_ignore_ascii_case("true") => {
-                return Some(why.to_owned());
-            }
-            Valid::OnlyFalse(_) => boolean_error(trimmed),
             Valid::Replicas => replicas_error(name, value),
             Valid::SchemaValidation => parse_validation(value).err().map(str::to_owned),
             Valid::SubjectNameStrategy => parse_strategy(value).err().map(str::to_owned),

@@ -139,6 +139,18 @@ impl<P> LeaderReplica<P> {
         replica
     }
 
+    /// The log was replaced by an empty one at this offset, before anything was appended or pushed in this epoch.
+    pub fn restart_at(&mut self, offset: Offset, now: Uptime) {
+        (
+            self.log_end,
+            self.synced,
+            self.epoch_start,
+            self.high_watermark,
+        ) = (offset, offset, offset, offset);
+        self.followers.clear();
+        self.meet_followers(now);
+    }
+
     /// The leader epoch in which this replica leads; it never changes.
     pub fn epoch(&self) -> LeaderEpoch {
         self.epoch

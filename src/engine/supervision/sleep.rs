@@ -14,7 +14,10 @@ use super::close::End;
 use super::replica::{LocalReplica, Phase};
 use super::{Effect, ExistingReplica, LastUser, Role, Supervision};
 use crate::metadata::{Partition, TopicConfig};
-use klamm_model::{BrokerId, LeaderEpoch, LogSummary, PartitionId, Timestamp, TopicId, Uptime};
+use crate::tier::RemoteLog;
+use klamm_model::{
+    BrokerId, LeaderEpoch, LogSummary, PartitionId, RetentionLimits, Timestamp, TopicId, Uptime,
+};
 
 /// The most replicas that wake up at the same time.
 const TURNS_MAX: usize = 32;
@@ -236,9 +239,9 @@ impl Supervision {
             .iter()
             .filter_map(|(id, it)| Some((*id, it.summary?)));
         for (id, summary) in Vec::from_iter(summaries.filter(|(_, it)| it.size_bytes > 0)) {
-            if self
-                .config(id.topic_id)
-                .is_some_and(|config| needs_cleanup(&summary, &config, now))
+            let config = self.config(id.topic_id);
+            if config
+                .is_some_and(|it| needs_cleanup(&summary, self.image.remote().log(id), &it, now))
             {
                 self.wake_for(id, Reason::Maintenance);
             }
@@ -370,12 +373,23 @@ impl Supervision {
         self.show_asleep(id, partition)
     }
 
-    pub(super) fn show_asleep(&self, id: PartitionId, partition: &Partition) -> Option<Effect> {
+    /// A leader that lacks uploaded records wakes up instead of answering from its summary.
+    pub(super) fn show_asleep(&mut self, id: PartitionId, partition: &Partition) -> Option<Effect> {
+        let (mut summary, remote) = (
+            self.sleepers.get(&id)?.summary,
+            self.image.remote().log_to_reach(id, self.node),
+        );
+        if summary
+            .take_if(|it| partition.leader == self.node && remote.is_ahead_of(it))
+            .is_some()
+        {
+            self.wake_for(id, Reason::Start);
+        }
         let asleep = Asleep {
             role: Role::of(self.node, partition),
             leader: partition.leader,
             epoch: partition.leader_epoch,
-            summary: self.sleepers.get(&id)?.summary,
+            summary,
         };
         Some(Effect::ShowAsleep { id, asleep })
     }
@@ -473,14 +487,27 @@ fn may_sleep(replica: &LocalReplica) -> bool {
 }
 
 /// Whether retention has something to delete, or the cleaner may have something to compact.
-fn needs_cleanup(log: &LogSummary, config: &TopicConfig, now: Timestamp) -> bool {
-    let without_first = log.size_bytes - log.first_segment_bytes;
-    let is_too_large =
-        (config.retention_bytes).is_some_and(|max| without_first >= max.unsigned_abs());
-    let is_too_old = (config.retention_ms).is_some_and(|max| now - log.first_segment_time > max);
+fn needs_cleanup(
+    log: &LogSummary,
+    remote: &RemoteLog,
+    config: &TopicConfig,
+    now: Timestamp,
+) -> bool {
+    let exceeds = |limits: RetentionLimits| {
+        limits.is_exceeded(
+            now - log.first_segment_time,
+            log.size_bytes - log.first_segment_bytes,
+        )
+    };
+    if let Some(tier) = config.tier {
+        let is_uploaded = remote.tiered_end() > log.start;
+        return remote.log_start(log.start) > log.start
+            || exceeds(config.retention())
+            || (is_uploaded && exceeds(tier.local_retention));
+    }
     let is_dirty = log.dirty_millionths > 0
         && (log.dirty_millionths >= config.min_cleanable_dirty_millionths
             || config.max_compaction_lag_ms < i64::MAX);
     let policy = config.cleanup_policy;
-    (policy.deletes() && (is_too_large || is_too_old)) || (policy.compacts() && is_dirty)
+    (policy.deletes() && exceeds(config.retention())) || (policy.compacts() && is_dirty)
 }

@@ -17,6 +17,8 @@
 //! | 57 | record count | i32 |
 //! | 61 | records | compressed as one by the attributes' codec |
 
+use std::ops::Range;
+
 use bytes::{Buf, BufMut, Bytes};
 use thiserror::Error;
 
@@ -318,6 +320,17 @@ impl BatchHeader {
         Ok(header)
     }
 
+    /// The header and the place of each whole batch at the start of these bytes.
+    pub fn each_in(batches: &[u8]) -> impl Iterator<Item = (BatchHeader, Range<usize>)> + '_ {
+        let mut end = 0;
+        std::iter::from_fn(move || {
+            let start = end;
+            let header = BatchHeader::decode(batches.get(start..)?).ok()?;
+            end += header.size();
+            (end <= batches.len()).then_some((header, start..end))
+        })
+    }
+
     /// Overwrites the first [`Self::LEN`] bytes of `batch` with the header and the right checksum, which it returns.
     /// Panics if `batch` is shorter than a header.
     pub(super) fn encode(&self, batch: &mut [u8]) -> u32 {
@@ -391,6 +404,16 @@ impl Batch {
             bytes,
             is_copy: false,
         })
+    }
+
+    /// Splits consecutive batches, and checks each as [`Batch::parse`] does.
+    pub fn parse_all(mut bytes: Bytes) -> Result<Vec<Batch>, RecordError> {
+        let mut batches = Vec::new();
+        while !bytes.is_empty() {
+            let size = BatchHeader::decode(&bytes)?.size();
+            batches.push(Batch::parse(bytes.split_to(size.min(bytes.len())))?);
+        }
+        Ok(batches)
     }
 
     pub(super) fn of_copy(header: BatchHeader, bytes: Bytes) -> Batch {

@@ -53,6 +53,24 @@ impl Batch {
         of_records(header, &records)
     }
 
+    /// A copy in which `replace` may give each record another value.
+    pub fn copy_with_values(
+        &self,
+        records_bytes_max: usize,
+        replace: impl Fn(&RecordView<'_>) -> Option<Vec<u8>>,
+    ) -> Result<Batch, RecordError> {
+        let records = self.records(records_bytes_max)?;
+        let mut records = records.iter().collect::<Result<Vec<_>, _>>()?;
+        let values = Vec::from_iter(records.iter().map(replace));
+        for (record, value) in records.iter_mut().zip(&values) {
+            record.value = value.as_deref().or(record.value);
+        }
+        Ok(of_records(*self.header(), &records)?
+            .as_ref()
+            .unwrap_or(self)
+            .copy())
+    }
+
     /// Empty batches for the offsets from `from` to before `to`, which have no records at the source.
     pub fn gap(from: Offset, to: Offset) -> impl Iterator<Item = Batch> {
         const OFFSETS_MAX: i64 = i32::MAX as i64;

@@ -58,6 +58,7 @@ mod segment;
 mod start_file;
 mod summary;
 mod sync;
+mod tiering;
 mod timestamps;
 mod torn;
 mod transactions;

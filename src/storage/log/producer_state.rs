@@ -186,6 +186,20 @@ impl ProducerState {
         all
     }
 
+    /// The part of the state that the batches from this offset on don't restore.
+    pub fn below(&self, offset: Offset) -> ProducerState {
+        let transactions = self.transactions.below(offset);
+        let mut producers = self.producers.clone();
+        producers.retain(|id, producer| {
+            producer.batches.retain(|it| it.next_offset <= offset);
+            !producer.batches.is_empty() || transactions.knows(*id)
+        });
+        ProducerState {
+            producers,
+            transactions,
+        }
+    }
+
     /// The base offset of each producer's last batch.
     pub fn last_batches(&self) -> HashMap<i64, Offset> {
         let last = |(id, producer): (&i64, &Producer)| {

@@ -8,6 +8,7 @@
 mod drop_behind;
 mod extent;
 mod hints;
+mod in_memory;
 mod tail_cache;
 mod verify;
 

@@ -4,7 +4,7 @@
 //! have been away while the leader deleted all records that follow the follower's last one, or the
 //! two logs may agree nowhere. The follower then copies the leader's log from its start (KIP-101,
 //! and Kafka's `truncateFullyAndStartAt`). The producers are dropped too, since it isn't known what
-//! they wrote in between.
+//! they wrote in between. The leader of a tiered partition sends a *seed* to replace them.
 //!
 //! # After a crash
 //!
@@ -24,14 +24,14 @@ use std::sync::Arc;
 
 use super::compaction::{CancelOnDrop, Leftovers};
 use super::epochs::LeaderEpochs;
-use super::producer_state::ProducerState;
+use super::producer_state::{ProducerState, Snapshot};
 use super::segment::{
-    base_of, remove_if_there, sync_dir, ActiveSegment, SNAPSHOT_SUFFIX, SUFFIXES,
+    base_of, remove_if_there, segment_path, sync_dir, ActiveSegment, SNAPSHOT_SUFFIX, SUFFIXES,
 };
 use super::start_file::START_SUFFIX;
 use super::{Log, LogError};
 use crate::checkpoint::{CheckpointJob, LogCheckpoint, Producers, Segments};
-use crate::fs::{free_in_background, FileSystem};
+use crate::fs::{free_in_background, replace_file, FileSystem};
 use crate::lease::Lease;
 use klamm_model::{Offset, Timestamp};
 
@@ -42,6 +42,7 @@ pub struct ResetJob {
     offset: Offset,
     now: Timestamp,
     leftovers: Leftovers,
+    producers: ProducerState,
     /// The checkpoint that marks the segments as stale.
     stale: CheckpointJob,
     /// The checkpoint of the new log.
@@ -53,9 +54,19 @@ pub struct ResetJob {
 pub struct FirstSegment {
     offset: Offset,
     active: ActiveSegment,
+    producers: ProducerState,
 }
 
 impl ResetJob {
+    /// Lets the new log begin with the producers from [`Log::seed`].
+    pub fn seeded(mut self, seed: &[u8]) -> Result<ResetJob, LogError> {
+        self.producers = Snapshot::decode(seed)
+            .ok_or_else(|| LogError::Failed("the leader's producers can't be decoded".into()))?
+            .state;
+        self.fresh.checkpoint.producers = Producers::Some;
+        Ok(self)
+    }
+
     /// Runs the job. Waits for the disk.
     pub fn run(self) -> Result<FirstSegment, LogError> {
         let write =
@@ -64,17 +75,23 @@ impl ResetJob {
         self.leftovers.remove_any(&*self.fs, &self.dir)?;
         remove_all_segments(&*self.fs, &self.dir)?;
         let active = ActiveSegment::create(&self.fs, &self.dir, self.offset, self.now)?;
+        if !self.producers.is_empty() {
+            let path = segment_path(&self.dir, self.offset, SNAPSHOT_SUFFIX);
+            replace_file(&*self.fs, &path, &self.producers.encode(self.offset))
+                .map_err(LogError::storage("write", &path))?;
+        }
         sync_dir(&*self.fs, &self.dir)?;
         write(&self.fresh)?;
         Ok(FirstSegment {
             offset: self.offset,
             active,
+            producers: self.producers,
         })
     }
 }
 
 impl Log {
-    /// Starts a reset to an empty log at `offset`, which may be any offset. Only followers do this.
+    /// Starts a reset to an empty log at `offset`, which may be any offset.
     /// The log refuses appends until [`Self::complete_reset`] gets the job's result. After an error
     /// the log must be opened again, and is then either the old or the new one.
     pub fn begin_reset(&mut self, offset: Offset, now: Timestamp) -> Result<ResetJob, LogError> {
@@ -101,6 +118,7 @@ impl Log {
             offset,
             now,
             leftovers: self.leftovers.clone(),
+            producers: ProducerState::default(),
             stale: empty(Segments::Stale),
             fresh: empty(Segments::Current),
             _lease: self.lease.clone(),
@@ -112,7 +130,11 @@ impl Log {
         &mut self,
         begun: Result<FirstSegment, LogError>,
     ) -> Result<(), LogError> {
-        let FirstSegment { offset, active } = match begun {
+        let FirstSegment {
+            offset,
+            active,
+            producers,
+        } = match begun {
             Ok(begun) => begun,
             Err(error) => {
                 self.failure = Some(format!("its reset failed: {error}"));
@@ -128,7 +150,7 @@ impl Log {
         self.high_watermark = offset;
         self.clean_to = Offset::ZERO;
         self.epochs = LeaderEpochs::default();
-        self.producers = ProducerState::default();
+        self.producers = producers;
         self.unsynced.forget_all();
         self.failure = None;
         Ok(())

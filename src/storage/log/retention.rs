@@ -7,7 +7,7 @@ use super::segment::{segment_path, LargestTimestamp, SealedSegment, LOG_SUFFIX, 
 use super::{Log, LogError};
 use crate::checkpoint::CheckpointJob;
 use crate::fs::free_in_background;
-use klamm_model::{Offset, Timestamp};
+use klamm_model::{Offset, RetentionLimits, Timestamp};
 
 /// Removes the files below the log's start, on another thread. If it fails, the next job removes
 /// them.
@@ -22,6 +22,8 @@ pub struct RemovalJob {
     checkpoint: CheckpointJob,
     /// The log's start when the job was created.
     start_offset: Offset,
+    /// A snapshot of the producers that is synced first.
+    pub(super) snapshot: Option<PathBuf>,
 }
 
 impl RemovalJob {
@@ -39,6 +41,12 @@ impl RemovalJob {
     pub fn run(self) -> Result<(), LogError> {
         if self.is_empty() {
             return Ok(());
+        }
+        if let Some(path) = &self.snapshot {
+            // The checkpoint syncs its name. A full disk may have had no room for it.
+            let file = self.checkpoint.fs.open(path).ok();
+            file.map_or(Ok(()), |it| it.sync_data())
+                .map_err(LogError::storage("sync", path))?;
         }
         let removed = self.checkpoint.run_and_remove();
         let removed = removed.map_err(|(file, error)| LogError::storage("update", &file)(error))?;
@@ -65,60 +73,75 @@ impl Log {
     /// the high watermark allows it. If all sealed segments go, the active one may go too. A log
     /// that is only compacted keeps its segments. Also forgets idle producers.
     pub fn apply_retention(&mut self, now: Timestamp) -> Result<RemovalJob, LogError> {
+        let limits = match self.config.cleanup.deletes() {
+            true => RetentionLimits {
+                ms: self.config.retention_ms,
+                bytes: self.config.retention_bytes,
+            },
+            false => RetentionLimits::default(),
+        };
+        self.apply_limits(limits, self.high_watermark, now)
+    }
+
+    /// Like [`Self::apply_retention`], with other limits and only below `upper`.
+    pub fn apply_limits(
+        &mut self,
+        limits: RetentionLimits,
+        upper: Offset,
+        now: Timestamp,
+    ) -> Result<RemovalJob, LogError> {
         self.producers
             .expire(now, self.config.producer_expiration_ms);
-        let mut start = self.start_offset;
-        if !self.config.cleanup.deletes() {
-            return Ok(self.move_start(start));
-        }
-        let mut size = self.size_bytes();
-        for sealed in &self.sealed {
-            let goes = sealed.next <= self.high_watermark
-                && (self.exceeds_size_limit(size, sealed.size) || self.is_expired(sealed, now));
-            if !goes {
-                return Ok(self.move_start(start));
-            }
-            size -= sealed.size;
-            start = sealed.next;
-        }
-        let goes = size > 0
-            && self.failure.is_none()
-            && self.end_offset <= self.high_watermark
-            && (self.exceeds_size_limit(size, size) || self.is_old(self.time_of_active()?, now));
-        if goes {
+        let mut start = self.expired_to(limits, upper, now)?.unwrap_or(Offset::ZERO);
+        if start > self.active.base {
             match self.roll(now) {
-                Ok(()) => start = self.end_offset,
+                Ok(()) => {}
                 Err(error) if error.is_fatal() => return Err(error),
                 // The disk may have no space for a new segment before the old ones are gone.
-                Err(error) => log::warn!("can't remove an expired segment yet: {error}"),
+                Err(error) => {
+                    log::warn!("can't remove an expired segment yet: {error}");
+                    start = self.active.base;
+                }
             }
         }
         Ok(self.move_start(start))
     }
 
-    /// Whether a log of `size` reaches the size limit without its first segment.
-    fn exceeds_size_limit(&self, size: u64, first: u64) -> bool {
-        let keep = self.config.retention_bytes;
-        keep.is_some_and(|keep| size - first >= keep)
+    /// The end of the oldest segments that exceed these limits, as far as they are committed and below `upper`.
+    pub fn expired_to(
+        &self,
+        limits: RetentionLimits,
+        upper: Offset,
+        now: Timestamp,
+    ) -> Result<Option<Offset>, LogError> {
+        let (upper, mut rest, mut end) = (upper.min(self.high_watermark), self.size_bytes(), None);
+        let is_too_large = |rest| limits.bytes.is_some_and(|max| rest >= max);
+        for sealed in &self.sealed {
+            rest -= sealed.size;
+            let is_old = |ms| self.is_older_than(ms, sealed, now);
+            if sealed.next > upper || !(is_too_large(rest) || limits.ms.is_some_and(is_old)) {
+                return Ok(end);
+            }
+            end = Some(sealed.next);
+        }
+        let may_go = rest > 0
+            && self.failure.is_none()
+            && self.end_offset <= upper
+            && limits != RetentionLimits::default();
+        let goes = may_go && limits.is_exceeded(now - self.time_of_active()?, 0);
+        Ok(goes.then_some(self.end_offset).or(end))
     }
 
     /// If that can't be determined now, the segment stays, and so do the later ones.
-    fn is_expired(&self, sealed: &SealedSegment, now: Timestamp) -> bool {
-        if self.config.retention_ms.is_none() {
-            return false;
-        }
+    fn is_older_than(&self, ms: i64, sealed: &SealedSegment, now: Timestamp) -> bool {
         match self.time_of_sealed(sealed) {
-            Ok(time) => self.is_old(time, now),
+            Ok(time) => now - time > ms,
             Err(error) => {
                 let path = segment_path(&self.dir, sealed.base, LOG_SUFFIX);
                 log::error!("can't tell whether {} has expired: {error}", path.display());
                 false
             }
         }
-    }
-
-    fn is_old(&self, time: Timestamp, now: Timestamp) -> bool {
-        self.config.retention_ms.is_some_and(|ms| now - time > ms)
     }
 
     /// The time from which the age of a segment counts.
@@ -140,7 +163,9 @@ impl Log {
     }
 
     fn move_start(&mut self, start: Offset) -> RemovalJob {
-        let moves = start > self.start_offset;
+        // A segment that was active when its last record was deleted goes later.
+        let moves =
+            start > self.start_offset || self.sealed.front().is_some_and(|it| it.next <= start);
         self.start_offset = self.start_offset.max(start);
         self.high_watermark = self.high_watermark.max(self.start_offset);
         let mut gone = Vec::new();
@@ -166,6 +191,7 @@ impl Log {
         RemovalJob {
             checkpoint,
             start_offset: self.start_offset,
+            snapshot: None,
         }
     }
 

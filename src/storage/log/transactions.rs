@@ -259,6 +259,27 @@ impl PartitionTransactions {
         self.aborted.forget_below(offset);
     }
 
+    /// The producers whose last marker or open transaction is below this offset.
+    pub(super) fn below(&self, offset: Offset) -> PartitionTransactions {
+        let mut producers = self.producers.clone();
+        producers.retain(|_, it| {
+            it.open_from.take_if(|first| *first >= offset);
+            it.last_marker.take_if(|marker| marker.offset >= offset);
+            it.open_from.is_some() || it.last_marker.is_some()
+        });
+        let open = BTreeSet::from_iter(self.open.range(..offset).copied());
+        PartitionTransactions {
+            producers,
+            unstable: open.clone(),
+            open,
+            ..Default::default()
+        }
+    }
+
+    pub(super) fn knows(&self, producer_id: i64) -> bool {
+        self.producers.contains_key(&producer_id)
+    }
+
     /// The offset of each producer's last marker.
     pub(super) fn last_markers(&self) -> impl Iterator<Item = Offset> + '_ {
         let producers = self.producers.values();

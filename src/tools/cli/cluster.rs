@@ -17,6 +17,7 @@ mod unregister;
 mod verify;
 mod voter;
 
+use super::backup::restore;
 use super::connection::{block_on, Bootstrap};
 use super::error::CliError;
 use super::output::print;
@@ -58,6 +59,7 @@ pub enum Command {
     Relocate(relocate::Args),
     /// On a stopped node: continue with its metadata after a majority of the voters is lost for good
     Recover(recover::Args),
+    Restore(restore::ClusterArgs),
     /// Let a voter of a release before 0.4.0 rejoin the quorum after it has lost its metadata
     Readmit(Readmit),
 }
@@ -88,6 +90,7 @@ pub fn run(command: Command) -> Result<(), CliError> {
         Command::Unregister(args) => block_on(unregister::unregister(args)),
         Command::Relocate(args) => relocate::relocate(&args),
         Command::Recover(args) => recover::recover(&args),
+        Command::Restore(args) => block_on(restore::cluster(args)),
         Command::Readmit(args) => block_on(readmit(args)),
     }
 }

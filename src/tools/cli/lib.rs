@@ -7,6 +7,7 @@
 mod acl;
 mod actors;
 mod audit;
+mod backup;
 mod choices;
 mod client_files;
 mod cluster;
@@ -116,6 +117,9 @@ enum Command {
     /// Show the cluster's state and manage its brokers
     #[command(subcommand)]
     Cluster(cluster::Command),
+    /// Back up now, show what a disaster would lose, and verify the bucket
+    #[command(subcommand)]
+    Backup(backup::Command),
     Top(top::Args),
     /// List the actors of a running broker
     Actors(actors::Args),
@@ -161,6 +165,7 @@ fn run(command: Command) -> Result<(), CliError> {
         Command::Security(command) => security::run(command),
         Command::Perf(command) => perf::run(command),
         Command::Cluster(command) => cluster::run(command),
+        Command::Backup(command) => block_on(backup::run(command)),
         Command::Top(args) => block_on(top::run(args)),
         Command::Actors(args) => block_on(actors::run(args)),
         Command::Log(command) => log::run(command),

@@ -9,6 +9,7 @@ use klamm_client::{ClientError, ConfigChange, NewTopic, Resource};
 use klamm_model::ErrorCode;
 use klamm_protocol::incremental_alter_configs::AlterConfigOp;
 
+use super::backup::restore;
 use super::choices::{setting, BrokerList};
 use super::connection::Bootstrap;
 use super::error::CliError;
@@ -34,6 +35,7 @@ pub enum Command {
     Delete(Delete),
     DeleteRecords(delete_records::Args),
     Replicate(replicate::Args),
+    Restore(restore::TopicArgs),
     /// Move partitions to other brokers
     #[command(subcommand)]
     Reassign(reassign::Command),
@@ -111,6 +113,7 @@ pub async fn run(command: Command) -> Result<(), CliError> {
         Command::DeleteRecords(args) => delete_records::run(args).await,
         Command::Replicate(args) => replicate::run(args).await,
         Command::Reassign(command) => reassign::run(command).await,
+        Command::Restore(args) => restore::topic(args).await,
         Command::Elect(args) => elect::run(args).await,
     }
 }

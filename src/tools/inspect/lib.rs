@@ -12,5 +12,6 @@ pub mod names;
 pub mod queries;
 pub mod quotas;
 pub mod records;
+pub mod remote;
 pub mod units;
 pub mod usage;

@@ -106,6 +106,11 @@ impl Configs {
         (self.get(MIRROR_CUT_OVER_CONFIG)).is_some_and(|it| it.eq_ignore_ascii_case("true"))
     }
 
+    fn is_tiered(&self) -> bool {
+        self.get("remote.storage.enable")
+            .is_some_and(|it| it.eq_ignore_ascii_case("true"))
+    }
+
     pub fn cleanup(&self) -> Cleanup {
         match self
             .get(CLEANUP_POLICY)
@@ -118,10 +123,12 @@ impl Configs {
 
     /// The changes that make the target's configs equal to these. Configs that the source doesn't know stay as they are.
     fn changes_of(&self, target: &Configs) -> Vec<ConfigChange> {
-        let copied = self
-            .0
-            .iter()
-            .filter(|(name, _)| !LOCAL.contains(&name.as_str()));
+        // Each cluster has its own bucket. A source that isn't tiered, or no longer, must not delete the target's objects.
+        let keeps_tiering = target.is_tiered() && !self.is_tiered();
+        let is_of_tiering =
+            |name: &str| name.starts_with("remote.") || name.starts_with("local.retention.");
+        let is_local = |name: &str| LOCAL.contains(&name) || (keeps_tiering && is_of_tiering(name));
+        let copied = self.0.iter().filter(|(name, _)| !is_local(name));
         let changes = copied.filter_map(|(name, entry)| {
             let is_own_there = target.0.get(name).is_some_and(|it| it.is_own);
             let differs = target.get(name) != self.get(name);

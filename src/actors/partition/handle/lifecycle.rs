@@ -199,6 +199,8 @@ impl PartitionHandle {
             self.0.gauges.update_asleep(&asleep, log);
             self.0.read_watch.publish_summary(asleep.epoch, log);
             self.status().sleeping();
+        } else {
+            self.0.read_watch.clear();
         }
     }
 

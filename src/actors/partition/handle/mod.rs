@@ -14,12 +14,14 @@ use super::follower::{PartitionFollower, Pushed};
 use super::gate::{Delivery, Gate, Position};
 use super::leader::{
     AppendMarker, AwaitAcknowledged, DeleteRecords, Deleted, FollowerReplied, PartitionLeader,
+    ReadStable, StableRead, Survey, SurveyLog,
 };
 use super::log_leases::LogLease;
 use super::messages::{
     Append, AppendItem, AppendTicket, EpochEnd, FindEpochEnd, FindOffset, ListProducers, Read,
     ReadFrom, ReadReply,
 };
+use super::planned_read::PlannedRead;
 use super::read_watch::ReadWatch;
 use super::replica::PartitionGauges;
 use super::summary::SleepingLeader;
@@ -29,7 +31,7 @@ use crate::replication::{FollowerReply, LinkEvent, PushMessage};
 use crate::status::{ActorStatus, Registration};
 use klamm_engine::supervision::{Asleep, Role};
 use klamm_model::{ErrorCode, LogSummary, Offset, PartitionId, Refusal};
-use klamm_storage::log::{ActiveProducer, TimestampedOffset};
+use klamm_storage::log::{ActiveProducer, ReadPlan, TimestampedOffset};
 
 pub(crate) use lifecycle::HandleFactory;
 
@@ -192,6 +194,30 @@ impl PartitionHandle {
         {
             return found;
         }
+        let found = self.ask_leader(ask).await;
+        found.unwrap_or_else(|why| Err(self.refusal(why, RETRY_READ)))
+    }
+
+    /// Answers like [`Self::read`], but wakes nothing, if the offset is below the start of the local log.
+    pub(crate) fn read_before_start(&self, read: &Read) -> Option<ReadReply> {
+        let may_answer = self.role()? == Role::Leader || read.rack.is_some();
+        may_answer.then(|| self.0.read_watch.read_before_start(read))?
+    }
+
+    /// A client's read of downloaded batches.
+    pub(crate) fn read_download(&self, plan: ReadPlan) -> PlannedRead {
+        PlannedRead::of_download(plan).for_client(&self.0.gauges)
+    }
+
+    /// Asks the leader.
+    pub(crate) async fn survey(&self, ask: SurveyLog) -> Result<Survey, Refusal> {
+        let found = self.ask_leader(ask).await;
+        found.unwrap_or_else(|why| Err(self.refusal(why, RETRY_READ)))
+    }
+
+    /// Asks the leader.
+    pub(crate) async fn read_stable(&self, ask: ReadStable) -> Result<StableRead, Refusal> {
+        self.mark_used();
         let found = self.ask_leader(ask).await;
         found.unwrap_or_else(|why| Err(self.refusal(why, RETRY_READ)))
     }

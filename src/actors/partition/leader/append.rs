@@ -9,6 +9,7 @@ use crate::latency::{MAILBOX_WAIT, REPLICATION};
 use crate::partition::messages::{Append, AppendItem, AppendReceipt, AppendResult, AppendTicket};
 use crate::partition::traffic::Appended;
 use klamm_engine::replica::{Acks, Commit};
+use klamm_engine::tier::Recovery;
 use klamm_model::{ErrorCode, Refusal, Timestamp, Uptime};
 use klamm_record::Batch;
 use klamm_storage::log::{AppendError, AppendedBatch};
@@ -137,7 +138,13 @@ impl PartitionLeader {
 
     /// `admitted` are the batches that will be written before it.
     fn admit(&self, item: &AppendItem, admitted: &[Batch]) -> Result<(), Refusal> {
-        self.replica.check_epoch(item.leader_epoch)?;
+        match self.recovery {
+            Some(Recovery::Download) if item.batch.is_copy() => {
+                self.replica.check_epoch(item.leader_epoch)?
+            }
+            _ => self.check_serving(item.leader_epoch)?,
+        }
+        self.check_room_for_backlog()?;
         self.replica.admit(item.acks)?;
         let producer = item.batch.header().producer_id;
         let is_known = || {
@@ -163,7 +170,7 @@ impl PartitionLeader {
         let receipt = AppendReceipt {
             base_offset: appended.base_offset,
             log_append_time: appended.log_append_time,
-            log_start_offset: self.keeper.log.start_offset(),
+            log_start_offset: self.keeper.tiering.log_start(&self.keeper.log),
         };
         if acks != Acks::All {
             self.replica.acknowledged_early(appended.next_offset);

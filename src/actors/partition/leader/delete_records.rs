@@ -9,7 +9,7 @@ use tokio::time::{timeout_at, Instant};
 
 use super::PartitionLeader;
 use crate::partition::log_keeper::refusal;
-use klamm_model::{ErrorCode, Offset, Refusal};
+use klamm_model::{ErrorCode, LeaderEpoch, Offset, Refusal};
 use klamm_storage::log::RemovalJob;
 
 /// Deletes the records below an offset. Answered when the leader has the new start on disk.
@@ -52,6 +52,7 @@ pub(super) struct Deletion {
 impl PartitionLeader {
     /// Moves the log's start. The returned files are still to be removed.
     fn delete_records(&mut self, before: Offset) -> Result<RemovalJob, Refusal> {
+        self.check_serving(LeaderEpoch::NONE)?;
         let high_watermark = self.replica.high_watermark();
         if before == Offset::NONE || before > high_watermark {
             self.check_end_is_known(ErrorCode::LeaderNotAvailable)?;

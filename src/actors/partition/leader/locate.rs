@@ -35,7 +35,7 @@ enum Located {
 impl PartitionLeader {
     /// Answers at once where no records have to be read, and else plans a lookup.
     fn find_offset(&self, ask: &FindOffset) -> Result<Located, Refusal> {
-        self.replica.check_epoch(ask.current_leader_epoch)?;
+        self.check_serving(ask.current_leader_epoch)?;
         let upper = readable_to(&self.keeper.log, ask.isolation);
         let at = |offset, leader_epoch| Located::At(found_at(offset, leader_epoch));
         let look_for = match ask.timestamp {
@@ -90,7 +90,7 @@ impl PartitionLeader {
     /// any record knows no epochs. Then every earlier epoch has ended at the log's end at the latest, and a client
     /// that has read up to there has missed nothing.
     fn find_epoch_end(&self, ask: &FindEpochEnd) -> Result<Option<EpochEnd>, Refusal> {
-        self.replica.check_epoch(ask.current_leader_epoch)?;
+        self.check_serving(ask.current_leader_epoch)?;
         let (asked, current) = (ask.leader_epoch, self.replica.epoch());
         if asked < LeaderEpoch(0) || asked > current {
             return Ok(None);

@@ -13,10 +13,12 @@ mod beyond_end;
 mod delete_records;
 mod isr;
 mod locate;
+mod recovery;
 mod replicate;
 #[cfg(test)]
 pub(crate) mod tests;
 mod transactions;
+mod uploads;
 
 use std::sync::Arc;
 
@@ -41,7 +43,8 @@ use klamm_engine::replica::{
     ReplicaSelector, Verifications,
 };
 use klamm_engine::supervision::Assignment;
-use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, Offset, Refusal, Uptime};
+use klamm_engine::tier::Recovery;
+use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, Offset, Refusal, Timestamp, Uptime};
 use klamm_storage::log::LogError;
 
 use acknowledged::SyncWaiter;
@@ -51,10 +54,11 @@ use replicate::Pushing;
 
 pub use acknowledged::AwaitAcknowledged;
 pub use delete_records::{DeleteRecords, Deleted};
-pub use isr::IsrProposer;
+pub use isr::{IsrProposer, Metadata};
 pub(super) use locate::{found_at, NOTHING_FOUND};
 pub use replicate::FollowerReplied;
 pub use transactions::{AppendMarker, MarkerRequest, TransactionVerifier};
+pub use uploads::{ReadStable, StableRead, Survey, SurveyLog};
 
 /// The actor.
 pub struct PartitionLeader {
@@ -77,6 +81,8 @@ pub struct PartitionLeader {
     corruption: CorruptionReporter,
     /// Since when all appends have failed because of the disk.
     appends_fail_since: Option<Uptime>,
+    /// Set while the log lacks records that the bucket has.
+    recovery: Option<Recovery>,
 }
 
 impl PartitionLeader {
@@ -118,7 +124,9 @@ impl PartitionLeader {
             exit_guard: context.exit_guard,
             corruption: context.corruption,
             appends_fail_since: None,
+            recovery: None,
         };
+        leader.recovery = leader.needed_recovery();
         leader.set_flush_limits(assignment);
         leader.update_high_watermark();
         leader
@@ -150,19 +158,26 @@ impl PartitionLeader {
         self.replica = LeaderReplica::new(start, membership(assignment), Uptime::now());
         self.beyond_end = ReadsBeyondEnd::default();
         self.verifications = Verifications::default();
+        self.recovery = self.needed_recovery();
         self.update_high_watermark();
     }
 
     fn update_high_watermark(&mut self) {
         let high_watermark = self.replica.high_watermark();
         self.keeper.log.set_high_watermark(high_watermark);
-        self.readers.publish(self.replica.epoch(), &self.keeper.log);
+        if self.recovery == Some(Recovery::Download) && self.needed_recovery().is_none() {
+            self.recovery = None;
+        }
+        match self.recovery {
+            None => self.readers.publish(self.replica.epoch(), &self.keeper.log),
+            Some(_) => self.readers.withdraw(),
+        }
         self.update_gauges();
         self.release_sync_waiters();
     }
 
     fn find_read(&mut self, read: &Read, context: &mut Context<Self>) -> Result<ReadFrom, Refusal> {
-        self.replica.check_epoch(read.current_leader_epoch)?;
+        self.check_serving(read.current_leader_epoch)?;
         self.check_end(read.offset, context)?;
         match self.nearer_replica(read) {
             Some(replica) => Ok(ReadFrom::Replica(replica)),
@@ -239,6 +254,7 @@ impl Actor for PartitionLeader {
         #[cfg(feature = "chaos")]
         self.status.faults.connect(context.address().recipient());
         self.keeper.started(context);
+        self.recover(context);
         self.push_all(context);
     }
 }
@@ -256,6 +272,12 @@ impl LogActor for PartitionLeader {
         self.update_high_watermark();
     }
 
+    fn retention_checked(&mut self, now: Timestamp) {
+        if self.keeper.tiering.is_on() && self.recovery.is_none() {
+            self.expire_backlog(now);
+        }
+    }
+
     fn log_closed(&mut self) {
         let released = self.replica.synced(self.keeper.log.end_offset());
         self.release(released);
@@ -266,6 +288,7 @@ impl LogActor for PartitionLeader {
         self.push_all(context);
         let image = self.isr.image();
         let is_idle = self.deletions.is_empty()
+            && self.recovery.is_none()
             && self.verifications.is_empty()
             && self.replica.may_sleep(|id| image.is_active(id));
         is_idle.then(|| self.replica.epoch())
@@ -338,9 +361,11 @@ impl Handler<Update> for PartitionLeader {
     fn handle(&mut self, update: Update, context: &mut Self::Context) {
         let Update { assignment, log } = update;
         self.keeper.log.set_config(log);
+        self.keeper.tiering.config = assignment.config.clone();
         self.pushing.configure(&assignment.config);
         if assignment.epoch() > self.replica.epoch() {
             self.begin_epoch(&assignment);
+            self.recover(context);
         } else {
             let released = self.replica.assign(membership(&assignment), Uptime::now());
             self.release(released);

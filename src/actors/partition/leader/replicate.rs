@@ -21,6 +21,7 @@ use crate::replication::{
 use klamm_engine::metadata::TopicConfig;
 use klamm_engine::replica::{Epochs, Pace, Push, PushPlan, ThrottledPush};
 use klamm_engine::supervision::Assignment;
+use klamm_engine::tier::Recovery;
 use klamm_model::{BrokerId, Incarnation, LeaderEpoch, Offset, PartitionId, Uptime};
 use klamm_protocol::Records;
 use klamm_record::BatchHeader;
@@ -133,7 +134,9 @@ impl PartitionLeader {
     }
 
     fn push_to(&mut self, to: BrokerId, context: &mut Context<Self>) {
-        if self.pushing.awaiting_room.contains(&to) {
+        if self.pushing.awaiting_room.contains(&to)
+            || matches!(self.recovery, Some(Recovery::Reset(_)))
+        {
             return self.give_back_turns(to);
         }
         while !self.pushing.reading.contains(&to) {
@@ -252,7 +255,10 @@ impl PartitionLeader {
             }
             None => push.offset,
         };
+        let may_reset = push.offset <= push.log_start && self.keeper.tiering.is_on();
+        let seed = may_reset.then(|| self.keeper.log.seed(push.offset));
         let message = PushMessage {
+            seed: seed.flatten().map(Bytes::from),
             partition: self.pushing.partition,
             push,
             records: Records(records),

@@ -21,7 +21,7 @@ use crate::exit_guard::ExitGuard;
 use crate::partition::{
     AppendItem, AppendKey, AppendReceipt, AppendReplies, AppendResult, Closing, CorruptionReporter,
     EpochEnd, FindEpochEnd, FindOffset, HandleFactory, LogKeeperSettings, LogLeases, LogWorkers,
-    PartitionHandle,
+    PartitionHandle, Tiering,
 };
 use crate::status::Registry;
 use klamm_engine::metadata::change::{Change, Decided};
@@ -209,6 +209,7 @@ fn lead_among(
     };
     let keeper = LogKeeper::new(
         log,
+        Tiering::new(id, metadata.clone(), assignment.config.clone()),
         keep,
         SettledClock::new(Now::read()),
         workers,

@@ -128,7 +128,7 @@ impl PartitionLeader {
         request: MarkerRequest,
         context: &mut Context<Self>,
     ) -> Result<AppendedBatch, Refusal> {
-        self.replica.check_epoch(request.leader_epoch)?;
+        self.check_serving(request.leader_epoch)?;
         self.replica.admit(Acks::All)?;
         let mut marker = request.marker;
         let producer_id = marker.producer.id;

@@ -72,7 +72,10 @@ fn led_partitions(
     let led = led.map(|(number, replica)| PartitionUsage {
         partition: *number,
         size_bytes: replica.gauges().size_bytes(),
-        start: replica.gauges().log_start(),
+        start: image
+            .remote()
+            .log(replica.id())
+            .log_start(replica.gauges().log_start()),
         end: replica.gauges().high_watermark(),
     });
     led.collect()

@@ -5,7 +5,7 @@ use serde_json::json;
 use tokio::time::Instant;
 
 use crate::{wait_time, Replicas, Session};
-use klamm_actors::partition::{DeleteRecords, PartitionHandle};
+use klamm_actors::partition::PartitionHandle;
 use klamm_engine::metadata::CleanupPolicy;
 use klamm_model::{ErrorCode, Offset, Operation, Refusal, Resource};
 use klamm_protocol::delete_records::{
@@ -48,18 +48,21 @@ async fn delete(
     deadline: Instant,
 ) -> Result<Offset, Refusal> {
     let (partition, before) = (requested.partition_index, requested.offset);
-    let replica = deletable(replicas, session, topic, partition);
+    let log = deletable(replicas, session, topic, partition).map(|it| replicas.tiers.log(it));
     let audited = session.guard.begin_changes(|| {
         let topic = text(topic);
         let details = json!({ "topic": topic, "partition": partition, "offset": before });
-        let log_start = replica.as_ref().ok().map(|it| it.gauges().log_start());
+        let log_start = log.as_ref().ok().map(|it| it.start());
         let log_start = log_start.map(|offset| json!({ "log_start_offset": offset }));
         [ChangeEvent::new("delete_records", details).replacing(log_start)]
     });
     let mut audited = audited.saved().await;
-    let replica = replica.inspect_err(|refusal| audited.finish(Outcome::Refused(refusal.code)))?;
-    let deleted = match replica.delete_records(DeleteRecords { before }).await {
-        Ok(deleted) => deleted.everywhere(deadline).await,
+    let log = log.inspect_err(|refusal| audited.finish(Outcome::Refused(refusal.code)))?;
+    let deleted = match log.delete_records(before).await {
+        Ok(deleted) => deleted
+            .everywhere(deadline)
+            .await
+            .map(|local| local.min(log.start())),
         Err(refusal) => Err(refusal),
     };
     audited.finish(

@@ -1,9 +1,10 @@
 //! ListOffsets: the first and last offset of a partition, or the offset for a timestamp.
 
 use futures_util::future::join_all;
+use tokio::time::Instant;
 
 use super::fetch::isolation_of;
-use crate::{Replicas, SeenPartitions, Session};
+use crate::{wait_time, Replicas, SeenPartitions, Session};
 use klamm_actors::partition::{FindOffset, PartitionHandle, TimestampedOffset};
 use klamm_model::{
     ErrorCode, Isolation, LeaderEpoch, Offset, Operation, Refusal, Resource, Timestamp,
@@ -13,24 +14,38 @@ use klamm_protocol::list_offsets::{
     Request, Response, EARLIEST_TIMESTAMP,
 };
 
+/// For searches in the bucket, if the request has no timeout.
+const DEFAULT_TIMEOUT_MS: i32 = 25_000;
+/// How many partitions of a topic are searched at the same time.
+const SEARCHES_MAX: usize = 16;
+
 pub async fn answer(replicas: &Replicas, request: Request, session: &Session) -> Response {
     await_acknowledged(replicas, session, &request.topics).await;
     let mut topics = Vec::with_capacity(request.topics.len());
     let isolation = isolation_of(request.isolation_level);
+    let deadline = Instant::now()
+        + wait_time(if request.timeout_ms > 0 {
+            request.timeout_ms
+        } else {
+            DEFAULT_TIMEOUT_MS
+        });
     let mut repeated = repeated(&request.topics);
     for topic in request.topics {
-        let mut partitions = Vec::with_capacity(topic.partitions.len());
         let repeated = repeated.topic(&topic.name);
         let allowed = session.require(Operation::Describe, Resource::topic(&topic.name));
-        for requested in topic.partitions {
+        let answer = async |requested: &ListOffsetsPartition| {
             let found = match &allowed {
                 Err(refusal) => Err(refusal.code.into()),
                 Ok(()) if repeated.contains(&requested.partition_index) => {
                     Err(ErrorCode::InvalidRequest.into())
                 }
-                Ok(()) => find(replicas, &topic.name, &requested, isolation).await,
+                Ok(()) => find(replicas, &topic.name, requested, isolation, deadline).await,
             };
-            partitions.push(result(requested.partition_index, found));
+            result(requested.partition_index, found)
+        };
+        let mut partitions = Vec::with_capacity(topic.partitions.len());
+        for some in topic.partitions.chunks(SEARCHES_MAX) {
+            partitions.extend(join_all(some.iter().map(&answer)).await);
         }
         topics.push(ListOffsetsTopicResponse {
             name: topic.name,
@@ -78,14 +93,17 @@ async fn find(
     topic: &str,
     requested: &ListOffsetsPartition,
     isolation: Isolation,
+    deadline: Instant,
 ) -> Result<TimestampedOffset, Refusal> {
     let find = FindOffset {
         current_leader_epoch: requested.current_leader_epoch,
         timestamp: requested.timestamp,
         isolation,
     };
-    let replica = replicas.replica(topic, requested.partition_index)?;
-    replica.find_offset(find).await
+    replicas
+        .log(topic, requested.partition_index)?
+        .find_offset(find, deadline)
+        .await
 }
 
 fn result(

@@ -48,8 +48,10 @@ async fn find(
         current_leader_epoch: requested.current_leader_epoch,
         leader_epoch: requested.leader_epoch,
     };
-    let replica = replicas.replica(topic, requested.partition)?;
-    replica.find_epoch_end(ask).await
+    replicas
+        .log(topic, requested.partition)?
+        .find_epoch_end(ask)
+        .await
 }
 
 fn result(partition: i32, found: Result<Option<EpochEnd>, Refusal>) -> EpochEndOffset {

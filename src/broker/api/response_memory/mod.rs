@@ -68,6 +68,7 @@ impl ResponseBudget {
             | Request::DescribeConfigs(_)
             | Request::DescribeGroups(_)
             | Request::DescribeLogDirs(_)
+            | Request::DescribeRemote(_)
             | Request::DescribeTopicPartitions(_)
             | Request::DescribeUsage(_)
             | Request::ListConfigResources(_)

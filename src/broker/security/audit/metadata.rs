@@ -122,6 +122,9 @@ pub(super) fn describe(image: &MetadataImage, change: &Change, part: usize) -> O
         | Change::AlterPartitions { .. }
         | Change::AllocateProducerIds { .. }
         | Change::ReserveNodeId { .. }
+        | Change::Remote(_)
+        | Change::RestoreTopic(_)
+        | Change::RestoreSettings(_)
         | Change::GiveUpLog { .. }
         | Change::RecoverPartitions { .. }
         | Change::DeposeLeader { .. }

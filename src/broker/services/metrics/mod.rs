@@ -6,7 +6,7 @@
 //! | `groups` | `kafka_consumergroup_*` | danielqsj/kafka_exporter |
 //! | `broker` | `kafka_server_*`, `kafka_controller_*`, `kafka_cluster_*`, `kafka_log_*` | Kafka's JMX metrics, as Strimzi exports them |
 //! | `threads` | `kafka_network_*` | the same |
-//! | `node`, `audit` | `klamm_*` | Klamm |
+//! | `node`, `audit`, `remote` | `klamm_*` | Klamm |
 //!
 //! Exporters describe the whole cluster from outside. Here each node reports the partitions that it leads and the groups
 //! that it coordinates, and the active controller those that have no leader. So a sum over all nodes counts each once.
@@ -16,6 +16,7 @@ mod broker;
 mod groups;
 mod integrity;
 mod node;
+mod remote;
 mod selection;
 mod series;
 mod threads;
@@ -117,6 +118,7 @@ impl Metrics {
         all.extend(broker::traffic(&context.replicas));
         all.extend(broker::totals(&context.replicas));
         all.extend(integrity::series(context.replicas.integrity.totals()));
+        all.extend(remote::series(&context.replicas.tiers.describe(|_| true)));
         all.push(self.threads.series());
         all.extend(node::series(&context.registry));
         all.extend(node::services(&context.registry));

@@ -59,7 +59,7 @@ pub fn of_partitions(replicas: &Replicas, selection: &Selection) -> Vec<Series> 
             let is_led = partition.leader != BrokerId::NONE;
             if let Some(replica) = replica.filter(|replica| is_led && replica.role().is_some()) {
                 end.add(&labels, replica.gauges().high_watermark().0);
-                start.add(&labels, replica.gauges().log_start().0);
+                start.add(&labels, replicas.tiers.log(replica.clone()).start().0);
                 unstable.add(&labels, replica.gauges().last_stable_offset_lag());
             }
             in_sync.add(&labels, partition.isr.len());

@@ -2,7 +2,7 @@
 //!
 //! | Key | Value |
 //! |---|---|
-//! | `{"type":"connector","name":…}` | [`Connector`](super::Connector) |
+//! | `{"type":"connector","name":…}` | [`Connector`] |
 //! | `{"type":"task","connector":…,"number":…}` | [`Task`](super::Task) |
 //! | `{"type":"worker","node":…}` | [`Worker`](super::Worker) |
 //! | `{"type":"topics","connector":…}` | `{"topics":[…]}` |
@@ -16,7 +16,7 @@ use std::sync::Arc;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::{State, TaskId};
+use super::{Connector, State, Target, TaskId};
 use crate::limits::APPEND_BYTES_MAX;
 use klamm_model::BrokerId;
 
@@ -94,6 +94,18 @@ impl State {
         let all = connectors.chain(tasks).chain(workers).chain(topics);
         all.take_while(fits).collect()
     }
+}
+
+/// The value with which a record is restored from a backup, if it is another. Connectors come back stopped, since the original
+/// ones may still be running, and other systems may be ahead of their offsets.
+pub fn restored_connector(key: &[u8], value: &[u8]) -> Option<Vec<u8>> {
+    let Key::Connector { .. } = serde_json::from_slice(key).ok()? else {
+        return None;
+    };
+    Some(to_json(&Connector {
+        target: Target::Stopped,
+        ..serde_json::from_slice(value).ok()?
+    }))
 }
 
 fn parse<V: DeserializeOwned>(value: Option<&[u8]>) -> serde_json::Result<Option<V>> {

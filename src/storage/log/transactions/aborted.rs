@@ -65,6 +65,21 @@ impl PartialEq for AbortedTransactions {
 impl Eq for AbortedTransactions {}
 
 impl AbortedTransactions {
+    /// Takes the producer, the first offset and the marker's offset of each, in any order.
+    pub fn of(mut transactions: Vec<(i64, Offset, Offset)>) -> AbortedTransactions {
+        transactions.sort_unstable_by_key(|it| it.2);
+        let mut all = AbortedTransactions::default();
+        for (producer_id, first_offset, marker_offset) in transactions {
+            all.push(AbortedTransaction {
+                producer_id,
+                first_offset,
+                marker_offset,
+                decided_to: Offset::ZERO,
+            });
+        }
+        all
+    }
+
     /// Whether there are none.
     pub fn is_empty(&self) -> bool {
         self.chunks.is_empty() && self.newest.is_empty()

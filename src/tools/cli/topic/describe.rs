@@ -5,13 +5,16 @@ use serde::Serialize;
 use klamm_admin::transactions::{find_unstable, Unstable};
 use klamm_client::{Admin, ClientError, PartitionMetadata, Resource};
 use klamm_inspect::records::readable_ranges;
+use klamm_inspect::remote::{RemoteStatus, RemoteTopic};
 use klamm_model::{BrokerId, ErrorCode};
 use klamm_protocol::describe_configs::DescribeConfigsResourceResult;
+use klamm_protocol::describe_remote::RemotePartition;
 
+use crate::backup::behind;
 use crate::config::source_name;
 use crate::connection::Bootstrap;
 use crate::error::CliError;
-use crate::output::{joined, or_dash, warn, Output, Table, Text};
+use crate::output::{joined, or_dash, size, warn, Output, Table, Text};
 use crate::suggest;
 
 #[derive(Debug, clap::Args)]
@@ -31,6 +34,9 @@ struct Described {
     is_internal: bool,
     partitions: Vec<DescribedPartition>,
     configs: Vec<DescribedConfig>,
+    /// Only if the topic is tiered or backed up.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    remote: Vec<RemotePartition>,
 }
 
 #[derive(Debug, Serialize)]
@@ -84,11 +90,15 @@ pub async fn run(args: Args) -> Result<(), CliError> {
     for described in &mut partitions {
         described.open_transaction = unstable.remove(&described.partition);
     }
+    let remote = RemoteStatus::gather(&admin, Some(&args.name))
+        .await
+        .map_or(Vec::new(), |it| it.partitions);
     let configs = visible_configs(&admin, args.name).await?;
     let described = Described {
         name: topic.name.to_string(),
         id: topic.id.to_string(),
         is_internal: topic.is_internal,
+        remote,
         partitions,
         configs: configs
             .into_iter()
@@ -134,6 +144,19 @@ impl From<&PartitionMetadata> for DescribedPartition {
     }
 }
 
+fn remote_text(partitions: &[RemotePartition]) -> Text {
+    Table::new(partitions)
+        .right("PARTITION", |it| it.partition)
+        .right("LOCAL START", |it| it.local_start)
+        .right("UPLOADED TO", |it| it.uploaded_to)
+        .right("LOCAL", |it| size(it.local_bytes))
+        .right("REMOTE", |it| size(it.remote_bytes))
+        .right("BACKLOG", |it| size(it.backlog_bytes))
+        .right("BEHIND", |it| behind(&RemoteTopic::of(&it.topic, &[it])))
+        .left("PROBLEMS", |it| it.problems.join("; "))
+        .text_unless_empty()
+}
+
 fn describe_text(topic: &Described) -> Text {
     let partitions = Table::new(&topic.partitions)
         .right("PARTITION", |it| it.partition)
@@ -161,6 +184,7 @@ fn describe_text(topic: &Described) -> Text {
     let mut text = Text::from(format!("{}  {}", topic.name, topic.id));
     text.push_paragraph(partitions.text());
     text.push_paragraph(unstable.text_unless_empty());
+    text.push_paragraph(remote_text(&topic.remote));
     text.push_paragraph(configs.text());
     text
 }

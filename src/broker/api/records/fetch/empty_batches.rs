@@ -11,7 +11,7 @@ use klamm_record::BatchHeader;
 /// consumer may read, the last empty batch stays, as in Kafka: the consumer's position has to reach that offset.
 pub(super) fn without_empty_batches(batches: Bytes, end: Offset) -> (Bytes, Vec<Range<usize>>) {
     let mut kept: Vec<Range<usize>> = Vec::new();
-    for (_, range) in each_batch(&batches).filter(|(header, _)| header.record_count > 0) {
+    for (_, range) in BatchHeader::each_in(&batches).filter(|(header, _)| header.record_count > 0) {
         match kept.last_mut() {
             Some(last) if last.end == range.start => last.end = range.end,
             _ => kept.push(range),
@@ -21,21 +21,11 @@ pub(super) fn without_empty_batches(batches: Bytes, end: Offset) -> (Bytes, Vec<
         return (batches, kept);
     }
     if kept.is_empty() {
-        let last = each_batch(&batches).find(|(header, _)| header.next_offset() >= end);
+        let last = BatchHeader::each_in(&batches).find(|(header, _)| header.next_offset() >= end);
         kept.extend(last.map(|(_, range)| range));
     }
     let parts = Vec::from_iter(kept.iter().map(|range| &batches[range.clone()]));
     (parts.concat().into(), kept)
-}
-
-fn each_batch(batches: &[u8]) -> impl Iterator<Item = (BatchHeader, Range<usize>)> + '_ {
-    let mut end = 0;
-    std::iter::from_fn(move || {
-        let start = end;
-        let header = BatchHeader::decode(batches.get(start..)?).ok()?;
-        end += header.size();
-        (end <= batches.len()).then_some((header, start..end))
-    })
 }
 
 #[cfg(test)]

@@ -1,8 +1,10 @@
 //! Plans the reads of a Fetch request, and waits until there is enough to read.
 
+use std::cell::RefCell;
 use std::sync::Arc;
+use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::future::{join_all, pending, select_all};
 use tokio::sync::Notify;
 use tokio::time::{sleep_until, Instant};
 
@@ -10,12 +12,16 @@ use super::isolation_of;
 use super::requested::{RequestedPartition, Rights};
 use crate::{wait_time, Replicas, Session};
 use klamm_actors::partition::{
-    FirstBatch, PartitionHandle, PlannedRead, Rack, Read, ReadFrom, ReadReply, ReadableBytes,
-    Reader,
+    FirstBatch, PlannedRead, Rack, Read, ReadFrom, ReadReply, ReadableBytes, Reader,
 };
-use klamm_model::{Isolation, Offset, Operation, Refusal};
+use klamm_actors::tier::{PendingDownload, TieredLog};
+use klamm_model::{ErrorCode, Isolation, Offset, Operation, Refusal};
 use klamm_protocol::fetch::Request;
 use klamm_record::BatchHeader;
+
+/// How long a fetch that has nothing else waits for the bucket, even if it asks not to wait. Then it gets an error, since its
+/// client would take an empty answer for the end of the records.
+const DOWNLOAD_WAIT: Duration = Duration::from_secs(5);
 
 /// The plan for a partition, or the reason why it can't be read.
 type PlanResult = Result<ReadReply, Refusal>;
@@ -28,7 +34,8 @@ pub(super) async fn wait(
     wanted: &[RequestedPartition],
     bytes_max: usize,
 ) -> Vec<PlanResult> {
-    let deadline = Instant::now() + wait_time(request.max_wait_ms);
+    let began = Instant::now();
+    let deadline = began + wait_time(request.max_wait_ms);
     let bytes_min = usize::try_from(request.min_bytes).unwrap_or(0);
     let bytes_min = bytes_min.min(bytes_max);
     let rack = Some(&*request.rack_id).filter(|rack| !rack.is_empty());
@@ -43,22 +50,46 @@ pub(super) async fn wait(
         bytes_max,
         is_first: true,
         more: Arc::default(),
+        downloads: RefCell::default(),
     };
     loop {
         let rights = Rights::now(session);
         let found = round.plan_all(wanted).await;
-        if is_enough(&found, bytes_min).await {
+        let downloads = round.downloads.take();
+        let needs_download = !downloads.is_empty()
+            && (request.max_wait_ms <= 0 || bytes_min == 0)
+            && plans(&found).all(PlannedRead::is_empty);
+        if is_enough(&found, bytes_min.max(needs_download.into())).await {
             return found;
         }
         tokio::select! {
             () = round.more.notified() => {}
             () = rights.changed() => {}
-            () = sleep_until(deadline) => return found,
+            () = any_of(downloads) => {}
+            () = sleep_until(if needs_download { began + DOWNLOAD_WAIT } else { deadline }) => {
+                return if needs_download { fail_downloads(found) } else { found };
+            }
             () = session.stopping().cancelled() => return found,
         }
         round.is_first = false;
         round.more = Arc::default();
     }
+}
+
+async fn any_of(downloads: Vec<PendingDownload<'_>>) {
+    match downloads.is_empty() {
+        true => pending().await,
+        false => drop(select_all(downloads).await),
+    }
+}
+
+fn fail_downloads(mut found: Vec<PlanResult>) -> Vec<PlanResult> {
+    for reply in found.iter_mut().flatten() {
+        if let Ok(ReadFrom::Bucket(error)) = &mut reply.found {
+            error.get_or_insert(ErrorCode::KafkaStorageError);
+        }
+    }
+    found
 }
 
 /// One round of planning all partitions.
@@ -71,29 +102,31 @@ struct Round<'a> {
     is_first: bool,
     /// Notified when a partition has more records.
     more: Arc<Notify>,
+    /// Of the partitions that wait for the bucket.
+    downloads: RefCell<Vec<PendingDownload<'a>>>,
 }
 
-impl Round<'_> {
+impl<'a> Round<'a> {
     /// Sends messages only to the replicas that may have something to read.
     async fn plan_all(&self, wanted: &[RequestedPartition]) -> Vec<PlanResult> {
         let (mut known, mut questions) = (Vec::with_capacity(wanted.len()), Vec::new());
         for wanted in wanted {
-            let replica = match self.replica(wanted) {
-                Ok(replica) => replica,
+            let log = match self.log(wanted) {
+                Ok(log) => log,
                 Err(refusal) => {
                     known.push(Some(Err(refusal)));
                     continue;
                 }
             };
-            let is_behind = self.is_first && replica.gauges().has_acknowledged_unsynced();
+            let is_behind = self.is_first && log.replica.gauges().has_acknowledged_unsynced();
             let mut read = self.read(wanted, wanted.ask.fetch_offset);
             let reply = if is_behind {
                 None
             } else {
-                replica.read_at_end(&mut read)
+                log.read_at_end(&mut read)
             };
             if reply.is_none() {
-                questions.push(self.plan(replica, wanted, read, is_behind));
+                questions.push(self.plan(log, wanted, read, is_behind));
             }
             known.push(reply.map(Ok));
         }
@@ -104,33 +137,33 @@ impl Round<'_> {
             .collect()
     }
 
-    /// The partition's replica, if the caller may read it.
-    fn replica(&self, wanted: &RequestedPartition) -> Result<PartitionHandle, Refusal> {
+    /// The partition's log, if the caller may read it.
+    fn log(&self, wanted: &RequestedPartition) -> Result<TieredLog<'a>, Refusal> {
         let Round {
             replicas, session, ..
         } = self;
         let name = wanted.readable(session)?;
         (replicas.cluster).check_not_private(session, Operation::Read, name)?;
-        let replica = replicas.replica(name, wanted.key.partition)?;
+        let log = replicas.log(name, wanted.key.partition)?;
         session.guard.audit_access(Operation::Read, name);
-        Ok(replica)
+        Ok(log)
     }
 
     async fn plan(
         &self,
-        replica: PartitionHandle,
+        log: TieredLog<'a>,
         wanted: &RequestedPartition,
         read: Read,
         is_behind: bool,
     ) -> PlanResult {
-        let reply = self.plan_records(&replica, wanted, read).await?;
+        let reply = self.plan_records(&log, wanted, read).await?;
         // A consumer that gets to the end expects what was acknowledged before it asked.
         match plan(&reply).filter(|_| is_behind) {
             Some(plan) if reads_everything(plan).await => {
                 Box::pin(async {
-                    replica.await_acknowledged().await;
+                    log.replica.await_acknowledged().await;
                     let read = self.read(wanted, wanted.ask.fetch_offset);
-                    self.plan_records(&replica, wanted, read).await
+                    self.plan_records(&log, wanted, read).await
                 })
                 .await
             }
@@ -142,12 +175,13 @@ impl Round<'_> {
     /// with its segment.
     async fn plan_records(
         &self,
-        replica: &PartitionHandle,
+        log: &TieredLog<'a>,
         wanted: &RequestedPartition,
         mut read: Read,
     ) -> PlanResult {
         loop {
-            let reply = replica.read(read).await?;
+            let (reply, download) = log.read(read).await?;
+            self.downloads.borrow_mut().extend(download);
             let partial = plan(&reply).filter(|plan| plan.is_limited() || !plan.reaches_end());
             let Some(partial) = partial else {
                 return Ok(reply);
@@ -179,12 +213,15 @@ async fn reads_everything(plan: &PlannedRead) -> bool {
 }
 
 /// Whether the response can be sent. Errors are reported at once, and so are records of a closed segment. A request
-/// without partitions never waits: Java clients end their session with one.
+/// without partitions never waits: Java clients end their session with one. The bucket's errors wait, so that clients don't spin.
 async fn is_enough(found: &[PlanResult], bytes_min: usize) -> bool {
     let is_served_here = |found: &PlanResult| {
-        found
-            .as_ref()
-            .is_ok_and(|reply| matches!(reply.found, Ok(ReadFrom::Here(_) | ReadFrom::Nowhere)))
+        found.as_ref().is_ok_and(|reply| {
+            matches!(
+                reply.found,
+                Ok(ReadFrom::Here(_) | ReadFrom::Nowhere | ReadFrom::Bucket(_))
+            )
+        })
     };
     let plans = Vec::from_iter(plans(found));
     if found.is_empty()

@@ -118,7 +118,8 @@ impl Reading {
                 plan,
                 aborted: reply.aborted,
             }),
-            Ok(ReadFrom::Here(_) | ReadFrom::Nowhere) => {}
+            Ok(ReadFrom::Here(_) | ReadFrom::Nowhere | ReadFrom::Bucket(None)) => {}
+            Ok(ReadFrom::Bucket(Some(code))) => data.error_code = code,
             Ok(ReadFrom::Replica(replica)) => data.preferred_read_replica = replica,
             Err(refusal) => data.error_code = refusal.code,
         }

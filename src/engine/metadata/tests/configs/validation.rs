@@ -77,13 +77,7 @@ fn a_setting_that_is_not_valid_is_refused_with_key_and_value() {
         assert!(refusal.message.contains(name), "{refusal}");
         assert!(refusal.message.contains(words), "{refusal}");
     }
-    // Kafka's own words where remote storage is off.
-    let remote = set(&[("remote.storage.enable", "True")]);
-    let refusal = check_settings(&remote, &MetadataLimits::default()).unwrap_err();
-    assert_eq!(
-        refusal.message,
-        "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage."
-    );
+
     let lags = set(&[
         ("min.compaction.lag.ms", "1001"),
         ("max.compaction.lag.ms", "1000"),

@@ -132,7 +132,10 @@ fn is_about_the_machine(key: &str) -> bool {
         || key.ends_with(".advertised")
         || matches!(
             key,
-            "cluster.voters" | "cluster.secret" | "cluster.secret_file"
+            "cluster.voters"
+                | "cluster.secret"
+                | "cluster.secret_file"
+                | "remote.secret_access_key"
         )
 }
 

@@ -161,6 +161,18 @@ pub fn describe_integrity(asker: &mut Asker, _: &World) {
     asker.ask::<api::describe_integrity::Api>("", Default::default());
 }
 
+pub fn describe_remote(asker: &mut Asker, _: &World) {
+    asker.list::<api::describe_remote::Api>(Default::default());
+}
+
+pub fn start_backup(asker: &mut Asker, _: &World) {
+    asker.ask::<api::start_backup::Api>("", Default::default());
+}
+
+pub fn restore(asker: &mut Asker, _: &World) {
+    asker.ask::<api::restore::Api>("", Default::default());
+}
+
 pub fn verify_log(asker: &mut Asker, _: &World) {
     asker.ask::<api::verify_log::Api>("", Default::default());
 }

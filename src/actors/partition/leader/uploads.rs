@@ -1,0 +1,142 @@
+//! The leader's part in uploads: it plans their reads, and limits what waits for them. The requests to the store are made
+//! elsewhere, and hold no lease on the log.
+
+use actix::prelude::*;
+
+use super::PartitionLeader;
+use crate::partition::log_epochs::LogEpochs;
+use crate::partition::planned_read::{AbortedTransactions, FirstBatch, PlannedRead};
+use klamm_engine::metadata::change::Change;
+use klamm_engine::metadata::remote::RemoteCommand;
+use klamm_engine::tier::LocalLog;
+use klamm_model::{ErrorCode, LeaderEpoch, Offset, Refusal, RetentionLimits, Timestamp};
+use klamm_remote::CHUNK_BYTES;
+
+/// Compares the log with the partition's pointer.
+#[derive(Message)]
+#[rtype(result = "Result<Survey, Refusal>")]
+pub struct SurveyLog {
+    pub epoch: LeaderEpoch,
+    pub copy_lag: Option<RetentionLimits>,
+}
+
+pub struct Survey {
+    pub log: LocalLog,
+    /// Whether it continues the manifest.
+    pub agrees: bool,
+    /// With a lag, the end of the segments that have waited long enough.
+    pub due_to: Option<Offset>,
+}
+
+/// Plans the read of one chunk of stable records.
+#[derive(Clone, Copy, Message)]
+#[rtype(result = "Result<StableRead, Refusal>")]
+pub struct ReadStable {
+    pub epoch: LeaderEpoch,
+    pub from: Offset,
+    pub limit: Option<Offset>,
+}
+
+pub struct StableRead {
+    pub plan: PlannedRead,
+    pub aborted: AbortedTransactions,
+    /// Up to where reads could go at this moment.
+    pub end: Offset,
+    /// The size of the log from the requested offset on.
+    pub backlog_bytes: u64,
+}
+
+impl PartitionLeader {
+    /// Only producers are refused. Another leader wouldn't help, since all replicas keep the same backlog.
+    pub(super) fn check_room_for_backlog(&self) -> Result<(), Refusal> {
+        match self.keeper.tiering.is_on() && self.gauges.is_backlog_full() {
+            true => Err(Refusal::new(
+                ErrorCode::KafkaStorageError,
+                "uploads to the bucket are failing, and the leader's disk is nearly full",
+            )),
+            false => Ok(()),
+        }
+    }
+
+    /// Applies the topic's total retention to records that aren't uploaded. The replicas delete them once the metadata say so.
+    pub(super) fn expire_backlog(&self, now: Timestamp) {
+        let (log, remote, mut limits) = (
+            &self.keeper.log,
+            self.keeper.tiering.remote(),
+            self.keeper.tiering.config.retention(),
+        );
+        self.gauges
+            .set_backlog(remote.end(), log.bytes_from(remote.end()));
+        let newest = remote
+            .tier()
+            .filter(|it| it.end > remote.deleted_to)
+            .and_then(|it| it.newest);
+        limits
+            .ms
+            .take_if(|ms| newest.is_some_and(|time| now - time <= *ms));
+        let before = match log.expired_to(limits, log.end_offset(), now) {
+            Ok(Some(before)) if before > remote.tiered_end() => before,
+            Ok(_) => return,
+            Err(error) => return drop(self.refusal("apply retention", &error)),
+        };
+        let (partition, epoch) = (self.pushing.partition, self.replica.epoch());
+        let (metadata, name) = (self.isr.metadata(), self.status.name().to_owned());
+        actix_rt::spawn(async move {
+            // After an error, the next check asks again.
+            if metadata
+                .change(Change::Remote(RemoteCommand::DeleteRecords {
+                    partition,
+                    epoch,
+                    before,
+                }))
+                .await
+                .is_ok()
+            {
+                log::info!("partition {name}: retention deleted the offsets below {before}, before all of them were uploaded");
+            }
+        });
+    }
+}
+
+impl Handler<SurveyLog> for PartitionLeader {
+    type Result = Result<Survey, Refusal>;
+
+    fn handle(&mut self, ask: SurveyLog, _: &mut Self::Context) -> Self::Result {
+        self.replica.check_epoch(ask.epoch)?;
+        let (log, remote) = (&self.keeper.log, self.keeper.tiering.remote());
+        let due_to = ask
+            .copy_lag
+            .map(|lag| log.expired_to(lag, log.end_offset(), Timestamp::now()));
+        let due_to = due_to
+            .transpose()
+            .map_err(|error| self.refusal("read the log", &error))?;
+        Ok(Survey {
+            log: self.gauges.local_log(remote.end()),
+            agrees: !remote.diverges_from(&LogEpochs(log)),
+            due_to: due_to.map(Option::unwrap_or_default),
+        })
+    }
+}
+
+impl Handler<ReadStable> for PartitionLeader {
+    type Result = Result<StableRead, Refusal>;
+
+    fn handle(&mut self, ask: ReadStable, _: &mut Self::Context) -> Self::Result {
+        self.check_serving(ask.epoch)?;
+        let log = &self.keeper.log;
+        let end = ask
+            .limit
+            .into_iter()
+            .fold(log.last_stable_offset().min(log.synced_offset()), Ord::min);
+        let plan = log.plan_read(ask.from, end, CHUNK_BYTES, FirstBatch::Always);
+        Ok(StableRead {
+            plan: PlannedRead::new(
+                plan.map_err(|error| self.refusal("read the log", &error))?,
+                &self.corruption,
+            ),
+            aborted: log.aborted_transactions().clone(),
+            end,
+            backlog_bytes: log.bytes_from(ask.from),
+        })
+    }
+}

@@ -1,0 +1,133 @@
+//! Lists each partition's folder after its uploads, and once in each scrub interval. That deletes what has expired or was never
+//! committed, and finds missing objects.
+//!
+//! It goes by the pointers as they were a while ago, so that readers of an earlier manifest can finish. What was garbage then
+//! stays garbage, so even a deposed leader may delete it.
+
+use std::collections::{BTreeSet, HashSet};
+use std::time::Duration;
+
+use futures_util::{stream, StreamExt};
+use tokio::time::sleep;
+
+use super::status::Activity;
+use super::{Result, TierError, Tiers};
+use klamm_engine::metadata::remote::RemoteCommand;
+use klamm_engine::tier::{Purpose, RemoteLog};
+use klamm_model::{lock, PartitionId, Timestamp};
+use klamm_remote::BucketError;
+
+const PARTITIONS_AT_ONCE: usize = 4;
+
+impl Tiers {
+    pub(super) async fn collect_garbage(&self) {
+        let mut scrubbed_at = Timestamp::now();
+        loop {
+            let mut due = std::mem::take(&mut *lock(&self.changed));
+            let previous = std::mem::replace(&mut scrubbed_at, Timestamp::now());
+            due.extend(self.due_for_scrub(previous, scrubbed_at));
+            let earlier = self.image();
+            sleep(Duration::from_millis(self.node.config.garbage_delay_ms)).await;
+            let sources = BTreeSet::from_iter(self.image().restore_sources());
+            let visit = async |id: PartitionId| {
+                self.ready().await;
+                let is_borrowed = sources.contains(&id.topic_id);
+                let collected = self
+                    .collect(id, earlier.remote().log(id), is_borrowed)
+                    .await;
+                self.problems
+                    .report(Activity::Scrub, Some((id, &earlier)), &collected);
+                if collected.is_err() || is_borrowed {
+                    lock(&self.changed).insert(id);
+                }
+            };
+            stream::iter(due)
+                .for_each_concurrent(PARTITIONS_AT_ONCE, &visit)
+                .await;
+        }
+    }
+
+    /// Each partition has its own time in the interval, which neither a restart nor an election changes.
+    fn due_for_scrub(&self, from: Timestamp, to: Timestamp) -> Vec<PartitionId> {
+        const SPREAD: u64 = 0x9e37_79b9_7f4a_7c15;
+        let (image, interval) = (self.image(), self.node.config.scrub_interval_ms);
+        let is_due = |id: &PartitionId| {
+            let shift = (id.topic_id.0.as_u64_pair().0 ^ id.partition as u64).wrapping_mul(SPREAD)
+                % interval;
+            let round = |time: Timestamp| (time.0.unsigned_abs() + shift) / interval;
+            round(from) != round(to)
+                && image
+                    .partition(*id)
+                    .is_some_and(|it| it.leader == self.node.controller.node)
+        };
+        image
+            .remote()
+            .logs()
+            .map(|it| it.0)
+            .filter(is_due)
+            .collect()
+    }
+
+    /// Nothing is deleted while a restore has borrowed the topic's objects.
+    async fn collect(&self, id: PartitionId, earlier: &RemoteLog, is_borrowed: bool) -> Result<()> {
+        let is_damage = |it: &Result<()>| {
+            matches!(
+                it,
+                Err(TierError::Bucket(
+                    BucketError::Missing(_) | BucketError::Damaged(..)
+                ))
+            )
+        };
+        let swept = self.sweep(id, earlier, !is_borrowed).await;
+        if !is_damage(&swept) {
+            return swept;
+        }
+        // Another leader may have collected by a later pointer.
+        let image = self.image();
+        let (current, Some(partition)) = (image.remote().log(id), image.partition(id)) else {
+            return Ok(());
+        };
+        let checked = self.sweep(id, current, false).await;
+        let is_copy = current
+            .manifest
+            .as_ref()
+            .is_some_and(|it| it.purpose == Purpose::Backup && it.origins.is_empty());
+        let has_all = self
+            .node
+            .partitions
+            .current()
+            .by_id(&id)
+            .is_some_and(|it| it.gauges().high_watermark() >= current.end());
+        if is_damage(&checked) && is_copy && has_all {
+            // Without a manifest, the leader backs up its whole log again.
+            let (epoch, sequence) = (partition.leader_epoch, current.sequence + 1);
+            self.commit(RemoteCommand::Commit {
+                partition: id,
+                epoch,
+                sequence,
+                manifest: None,
+            })
+            .await?;
+        }
+        checked
+    }
+
+    async fn sweep(&self, id: PartitionId, log: &RemoteLog, may_delete: bool) -> Result<()> {
+        let (reader, cluster) = (self.reader()?, &self.node.cluster);
+        let partition = match &log.manifest {
+            Some(it) => Some(reader.open(cluster, id, it.name).await?),
+            None => None,
+        };
+        let needed: HashSet<_> = partition
+            .iter()
+            .flat_map(|it| it.manifest.names())
+            .collect();
+        let is_garbage = |name| may_delete && log.has_passed(name) && !needed.contains(&name);
+        let listed = reader
+            .archive
+            .partition(cluster, id)
+            .sweep(is_garbage)
+            .await?;
+        Ok(partition.map_or(Ok(()), |it| it.check_listing(&listed))?)
+    }
+}

@@ -1,0 +1,146 @@
+//! Appends a backup's records to the leader's log, at their offsets.
+//!
+//! They are appended as copies, like those of a mirror: without producers, whose ids mean something else in another cluster.
+//! Aborted records and markers become gaps, so no transaction is left open.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::mpsc;
+
+use super::job::{Job, Outcome};
+use super::Result;
+use crate::partition::{
+    AppendItem, AppendKey, AppendReplies, AppendResult, AppendTicket, SurveyLog,
+};
+use klamm_engine::group::restored_offset;
+use klamm_engine::replica::Acks;
+use klamm_model::{Offset, Uptime, CONNECT_TOPIC, OFFSETS_TOPIC};
+use klamm_record::{Batch, RecordError};
+use klamm_remote::{Excerpt, RECORDS_BYTES_MAX};
+
+/// After this many, a partition lets the others have their turns.
+const CHUNKS_PER_TURN: usize = 128;
+const APPEND_TIMEOUT: Duration = Duration::from_secs(30);
+
+impl Job<'_> {
+    pub async fn download(&self) -> Result<Outcome> {
+        let mut next = self
+            .replica
+            .survey(SurveyLog {
+                epoch: self.epoch,
+                copy_lag: None,
+            })
+            .await?
+            .log
+            .end;
+        let Some(backup) = self.committed().await? else {
+            return Ok(Outcome::Finished);
+        };
+        for _ in 0..CHUNKS_PER_TURN {
+            if !(backup.manifest.start..backup.manifest.end).contains(&next) {
+                return Ok(Outcome::Finished);
+            }
+            let excerpt = backup.read(next, usize::MAX).await?;
+            let mut copies = committed_copies(excerpt.parse()?, &excerpt);
+            if !backup.manifest.origins.is_empty() {
+                copies = copies.and_then(|it| self.adapted(it));
+            }
+            self.append(copies.map_err(|error| excerpt.damaged(error))?)
+                .await?;
+            next = excerpt.offsets.end;
+        }
+        Ok(Outcome::Unfinished)
+    }
+
+    /// Changes the records of the internal topics whose state doesn't hold in a restored cluster.
+    fn adapted(&self, batches: Vec<Batch>) -> Result<Vec<Batch>, RecordError> {
+        let image = self.tiers.image();
+        let internal = image
+            .topic(self.replica.id().topic_id)
+            .and_then(|it| image.internal_topic(it.name.as_str()));
+        match internal.map(|it| it.name) {
+            Some(OFFSETS_TOPIC) => {
+                with_values(&batches, |key, value| restored_offset(&image, key, value))
+            }
+            Some(CONNECT_TOPIC) => with_values(&batches, self.tiers.node.restored_connector),
+            _ => Ok(batches),
+        }
+    }
+
+    async fn append(&self, batches: Vec<Batch>) -> Result<()> {
+        let (sender, mut results) = mpsc::unbounded_channel();
+        let replies = Arc::new(Replies(sender));
+        self.replica
+            .append(Vec::from_iter(batches.into_iter().map(move |batch| {
+                AppendItem {
+                    expected_offset: batch.header().base_offset,
+                    batch,
+                    acks: Acks::All,
+                    leader_epoch: self.epoch,
+                    needs_known_producer: false,
+                    verifier: None,
+                    deadline: Uptime::after(APPEND_TIMEOUT),
+                    ticket: AppendTicket::new(replies.clone(), AppendKey::default()),
+                }
+            })));
+        while let Some(result) = results.recv().await {
+            result.map_err(|it| it.refusal)?;
+        }
+        Ok(())
+    }
+}
+
+struct Replies(mpsc::UnboundedSender<AppendResult>);
+
+impl AppendReplies for Replies {
+    fn deliver(&self, results: Vec<(AppendKey, AppendResult)>) {
+        results
+            .into_iter()
+            .for_each(|(_, result)| _ = self.0.send(result));
+    }
+}
+
+fn with_values(
+    batches: &[Batch],
+    replace: impl Fn(&[u8], &[u8]) -> Option<Vec<u8>>,
+) -> Result<Vec<Batch>, RecordError> {
+    batches
+        .iter()
+        .map(|batch| batch.copy_with_values(RECORDS_BYTES_MAX, |it| replace(it.key?, it.value?)))
+        .collect()
+}
+
+/// Copies of the committed records, with gaps for all other offsets of the excerpt.
+fn committed_copies(batches: Vec<Batch>, excerpt: &Excerpt) -> Result<Vec<Batch>, RecordError> {
+    let (mut copies, mut next, end) = (Vec::new(), excerpt.offsets.start, excerpt.offsets.end);
+    let mut aborted = excerpt
+        .aborted
+        .overlapping(next, end)
+        .into_iter()
+        .peekable();
+    let mut aborted_until = HashMap::<i64, Offset>::new();
+    let gap = |from, to| Batch::gap(from, to).map(|it| it.copy());
+    for batch in batches {
+        let header = batch.header();
+        while let Some(begun) = aborted.next_if(|it| it.first_offset <= header.last_offset()) {
+            aborted_until.insert(begun.producer_id, begun.marker_offset);
+        }
+        let is_aborted = header.attributes.is_transactional()
+            && aborted_until.get(&header.producer_id) > Some(&header.base_offset);
+        if is_aborted || header.attributes.is_control() || header.record_count == 0 {
+            continue;
+        }
+        let rest = match header.base_offset < next {
+            true => batch.copy_from(next, RECORDS_BYTES_MAX)?,
+            false => Some(batch),
+        };
+        if let Some(batch) = rest {
+            copies.extend(gap(next, batch.header().base_offset).chain([batch.copy()]));
+            next = batch.header().next_offset();
+        }
+    }
+    copies.extend(gap(next, end));
+    Ok(copies)
+}

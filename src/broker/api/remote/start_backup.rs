@@ -1,0 +1,8 @@
+//! StartBackup: uploads what is waiting for the upload interval.
+
+use crate::{with_error, Replicas, Session};
+use klamm_protocol::start_backup::{Request, Response};
+
+pub async fn answer(replicas: &Replicas, _: Request, _: &Session) -> Response {
+    with_error!(replicas.tiers.start_backup().err(), Response)
+}

@@ -1,0 +1,346 @@
+//! What the metadata know of the bucket: which brokers reach it, each partition's pointer, and the deleted topics.
+//!
+//! The pointers are kept beside the topics, so that an upload raises no partition epoch , and counts as no change of its topic.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use imbl::OrdMap;
+use serde::{Deserialize, Serialize};
+
+use super::change::Decided;
+use super::tier_configs::is_tiered;
+use super::{MetadataCommand, MetadataImage, Refusal, Topic};
+use crate::tier::{KeyId, ManifestSummary, ObjectName, Purpose, RemoteLog};
+use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, Offset, PartitionId, Timestamp, TopicId};
+
+/// The bucket's part of the image.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RemoteState {
+    /// The number of an object by which brokers recognise the cluster's bucket, wherever it is moved.
+    pub marker: Option<u64>,
+    /// The brokers that have found it, each with its backup key.
+    pub brokers: BTreeMap<BrokerId, Option<KeyId>>,
+    /// The topics whose objects aren't purged yet.
+    pub deleted: OrdMap<TopicId, DeletedTopic>,
+    /// The last backup of the metadata.
+    pub snapshot: Option<Snapshot>,
+    logs: OrdMap<PartitionId, Arc<RemoteLog>>,
+}
+
+/// A deleted topic that may still have objects.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DeletedTopic {
+    /// As it was last.
+    pub topic: Arc<Topic>,
+    /// The version of the image that has deleted it.
+    pub version: u64,
+    /// When the active controller noticed the deletion.
+    pub since: Option<Timestamp>,
+}
+
+/// A backup of the metadata.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Snapshot {
+    /// Its object.
+    pub name: ObjectName,
+    /// When it was taken.
+    pub at: Timestamp,
+    /// The key with which it is encrypted.
+    pub key: KeyId,
+}
+
+/// A change of the [`RemoteState`]. The controller and each node's replay check it alike.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "the variants describe their fields")]
+pub enum RemoteCommand {
+    /// The broker has found or written this marker. Another than the cluster's replaces the bucket, if nobody needs that.
+    Register {
+        broker: BrokerId,
+        marker: u64,
+        key: Option<KeyId>,
+    },
+    /// The broker has no bucket, or another than the cluster.
+    Unregister { broker: BrokerId },
+    /// The leader of this epoch has written the next manifest, or gives up a backup.
+    Commit {
+        partition: PartitionId,
+        epoch: LeaderEpoch,
+        sequence: u64,
+        manifest: Option<Box<ManifestSummary>>,
+    },
+    /// The leader of this epoch deletes a tiered partition's records below an offset.
+    DeleteRecords {
+        partition: PartitionId,
+        epoch: LeaderEpoch,
+        before: Offset,
+    },
+    /// A new partition begins with the records of another, in a later leader epoch than theirs.
+    Restore {
+        partition: PartitionId,
+        manifest: Option<Box<ManifestSummary>>,
+    },
+    /// The metadata are backed up.
+    Snapshot(Snapshot),
+    /// Starts the delay after which a deleted topic is purged.
+    DateDeletion { topic: TopicId, at: Timestamp },
+    /// A deleted topic has no objects any more.
+    Forget { topic: TopicId },
+}
+
+impl RemoteState {
+    pub(super) fn is_unused(&self) -> bool {
+        *self == RemoteState::default()
+    }
+
+    /// The pointer of a partition, also of a deleted one.
+    pub fn log(&self, id: PartitionId) -> &RemoteLog {
+        self.logs.get(&id).map_or(&RemoteLog::NONE, |it| it)
+    }
+
+    /// The pointer that a broker's log must reach before it serves as leader. One without backups ignores an old backup.
+    pub fn log_to_reach(&self, id: PartitionId, leader: BrokerId) -> &RemoteLog {
+        let log = self.log(id);
+        let is_optional =
+            |it: &ManifestSummary| it.purpose == Purpose::Backup && it.origins.is_empty();
+        match log.manifest.as_ref().is_some_and(is_optional)
+            && !matches!(self.brokers.get(&leader), Some(Some(_)))
+        {
+            true => &RemoteLog::NONE,
+            false => log,
+        }
+    }
+
+    /// All pointers.
+    pub fn logs(&self) -> impl Iterator<Item = (PartitionId, &RemoteLog)> {
+        self.logs.iter().map(|(id, log)| (*id, &**log))
+    }
+
+    /// Whether the broker has found the cluster's bucket.
+    pub fn has_bucket(&self, broker: BrokerId) -> bool {
+        self.brokers.contains_key(&broker)
+    }
+
+    /// Whether any broker has a backup key.
+    pub fn has_backups(&self) -> bool {
+        self.brokers.values().any(Option::is_some)
+    }
+
+    fn log_mut(&mut self, id: PartitionId) -> &mut RemoteLog {
+        Arc::make_mut(self.logs.entry(id).or_default())
+    }
+}
+
+impl Topic {
+    /// Whether `remote.storage.enable` is set.
+    pub fn is_tiered(&self) -> bool {
+        is_tiered(&self.configs)
+    }
+}
+
+impl RemoteCommand {
+    pub(super) fn decide(&self, image: &MetadataImage) -> Decided {
+        self.check(image)?;
+        Ok(vec![MetadataCommand::Remote(self.clone())])
+    }
+
+    fn check(&self, image: &MetadataImage) -> Result<(), Refusal> {
+        let require = |holds: bool, reason| {
+            holds
+                .then_some(())
+                .ok_or_else(|| Refusal::new(ErrorCode::InvalidUpdateVersion, reason))
+        };
+        let remote = image.remote();
+        match self {
+            RemoteCommand::Register { broker, marker, .. } => require(
+                remote.marker == Some(*marker) || image.may_replace_bucket(*broker),
+                "the cluster uses another bucket",
+            ),
+            RemoteCommand::Commit {
+                partition,
+                epoch,
+                sequence,
+                manifest,
+            } => {
+                let (topic, log) = (
+                    led_topic(image, *partition, *epoch)?,
+                    remote.log(*partition),
+                );
+                require(*sequence > log.sequence, "the manifest has changed")?;
+                let fits = match manifest.as_ref().filter(|it| it.purpose == Purpose::Tier) {
+                    Some(new) => {
+                        topic.is_tiered()
+                            && log
+                                .tier()
+                                .is_none_or(|old| new.start >= old.start && new.end >= old.end)
+                    }
+                    None => log.tier().is_none(),
+                };
+                require(fits, "the topic's tiering has changed")
+            }
+            RemoteCommand::DeleteRecords {
+                partition, epoch, ..
+            } => require(
+                led_topic(image, *partition, *epoch)?.is_tiered(),
+                "the topic isn't tiered",
+            ),
+            RemoteCommand::Restore { partition, .. } => require(
+                image.partition(*partition).is_some() && *remote.log(*partition) == RemoteLog::NONE,
+                "the partition isn't new",
+            ),
+            RemoteCommand::Snapshot(new) => require(
+                remote
+                    .snapshot
+                    .is_none_or(|old| old.name.sequence < new.name.sequence),
+                "there is a later snapshot",
+            ),
+            RemoteCommand::Unregister { .. }
+            | RemoteCommand::DateDeletion { .. }
+            | RemoteCommand::Forget { .. } => Ok(()),
+        }
+    }
+}
+
+/// The partition's topic, if this is its current leader epoch.
+fn led_topic(
+    image: &MetadataImage,
+    id: PartitionId,
+    epoch: LeaderEpoch,
+) -> Result<&Topic, Refusal> {
+    let is_led = |it: &&Arc<Topic>| {
+        it.partition(id.partition)
+            .is_some_and(|it| it.leader_epoch == epoch)
+    };
+    let topic = image.topic(id.topic_id).filter(is_led);
+    Ok(topic.ok_or_else(|| {
+        Refusal::new(
+            ErrorCode::NotLeaderOrFollower,
+            "the partition's leader has changed",
+        )
+    })?)
+}
+
+impl MetadataImage {
+    /// What the cluster has in its bucket.
+    pub fn remote(&self) -> &RemoteState {
+        &self.remote
+    }
+
+    /// Whether no other broker uses the bucket, and no topic depends on it.
+    pub fn may_replace_bucket(&self, broker: BrokerId) -> bool {
+        self.remote.brokers.keys().all(|id| *id == broker)
+            && !self.topics_by_id().any(|it| it.is_tiered())
+            && self.restore_sources().next().is_none()
+    }
+
+    /// The topics whose objects a restore still needs.
+    pub fn restore_sources(&self) -> impl Iterator<Item = TopicId> + '_ {
+        let live = self
+            .remote
+            .logs()
+            .filter(|(id, _)| self.topic(id.topic_id).is_some());
+        live.flat_map(|(_, log)| &log.manifest)
+            .flat_map(|it| &it.origins)
+            .map(|it| it.topic)
+    }
+
+    pub(super) fn replay_remote(&mut self, command: &RemoteCommand) {
+        if command.check(self).is_err() {
+            return;
+        }
+        let remote = Arc::make_mut(&mut self.remote);
+        match command.clone() {
+            RemoteCommand::Register {
+                broker,
+                marker,
+                key,
+            } => {
+                if remote.marker != Some(marker) {
+                    // The sequence numbers continue, so that what is left of an earlier backup becomes garbage.
+                    for id in remote.logs.clone().keys() {
+                        remote.log_mut(*id).manifest = None;
+                    }
+                    (remote.marker, remote.snapshot) = (Some(marker), None);
+                }
+                remote.brokers.insert(broker, key);
+            }
+            RemoteCommand::Unregister { broker } => _ = remote.brokers.remove(&broker),
+            RemoteCommand::Commit {
+                partition,
+                sequence,
+                manifest,
+                ..
+            } => {
+                let log = remote.log_mut(partition);
+                (log.sequence, log.manifest) = (sequence, manifest.map(|it| *it));
+            }
+            RemoteCommand::DeleteRecords {
+                partition, before, ..
+            } => {
+                let log = remote.log_mut(partition);
+                log.deleted_to = log.deleted_to.max(before);
+            }
+            RemoteCommand::Restore {
+                partition,
+                manifest,
+            } => self.restore(partition, manifest.map(|it| *it)),
+            RemoteCommand::Snapshot(snapshot) => remote.snapshot = Some(snapshot),
+            RemoteCommand::DateDeletion { topic, at } => {
+                if let Some(deleted) = remote.deleted.get_mut(&topic) {
+                    deleted.since.get_or_insert(at);
+                }
+            }
+            RemoteCommand::Forget { topic } => {
+                if let Some(deleted) = remote.deleted.remove(&topic) {
+                    partition_ids(&deleted.topic).for_each(|id| _ = remote.logs.remove(&id));
+                }
+            }
+        }
+    }
+
+    fn restore(&mut self, id: PartitionId, manifest: Option<ManifestSummary>) {
+        if let Some((manifest, partition)) = manifest.as_ref().zip(self.partition(id)) {
+            self.change_leader(id, partition.leader, manifest.name.epoch);
+        }
+        *Arc::make_mut(&mut self.remote).log_mut(id) = RemoteLog {
+            sequence: manifest.as_ref().map_or(0, |it| it.name.sequence),
+            restored_to: Some(manifest.as_ref().map_or(Offset::ZERO, |it| it.end)),
+            deleted_to: Offset::ZERO,
+            manifest,
+        };
+    }
+
+    /// The topic's logs begin at their local starts from now on. Uploads that are under way can't be committed.
+    pub(super) fn end_tiering(&mut self, topic: &Topic) {
+        for id in partition_ids(topic) {
+            let log = Arc::make_mut(&mut self.remote).log_mut(id);
+            (log.sequence, log.deleted_to) = (log.sequence + 1, Offset::ZERO);
+            if let Some(manifest) = &mut log.manifest {
+                manifest.purpose = Purpose::Backup;
+            }
+        }
+    }
+
+    /// Remembers a deleted topic if it may have objects, committed or not.
+    pub(super) fn await_purge(&mut self, topic: Arc<Topic>) {
+        let has_log = |id| self.remote.logs.contains_key(&id);
+        if topic.is_tiered() || self.remote.has_backups() || partition_ids(&topic).any(has_log) {
+            let (id, deleted) = (
+                topic.id,
+                DeletedTopic {
+                    topic,
+                    version: self.version,
+                    since: None,
+                },
+            );
+            Arc::make_mut(&mut self.remote).deleted.insert(id, deleted);
+        }
+    }
+}
+
+fn partition_ids(topic: &Topic) -> impl Iterator<Item = PartitionId> + '_ {
+    topic
+        .partitions
+        .numbered()
+        .map(|(number, _)| topic.partition_id(number))
+}

@@ -1,0 +1,199 @@
+//! [`Manifest`]: the list of a partition's data objects.
+
+use std::ops::Range;
+
+use klamm_model::{ClusterId, LeaderEpoch, Offset, Timestamp, TopicId};
+use serde::{Deserialize, Serialize};
+
+use super::{KeyId, ManifestSummary, ObjectName, Purpose};
+
+/// How many entries move to a page at once.
+const PAGE_ENTRIES: usize = 1000;
+
+/// Its objects have all offsets from `start` to `end`, without gaps or overlaps. The first may begin before `start`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Manifest {
+    /// Why it was written.
+    pub purpose: Purpose,
+    /// The first offset that isn't deleted.
+    pub start: Offset,
+    /// The first offset that isn't uploaded.
+    pub end: Offset,
+    /// A stored manifest leaves out those that are in its pages.
+    pub objects: Vec<DataObject>,
+    /// They keep a commit small, however long the log is.
+    pub pages: Vec<Page>,
+    /// The leader epochs, each with its first offset.
+    pub epochs: Vec<(LeaderEpoch, Offset)>,
+    /// Where restored objects are until they are copied. The first match counts.
+    pub origins: Vec<Origin>,
+    /// The key with which the data objects are encrypted, if they are.
+    pub key: Option<KeyId>,
+    /// It has all records that were stable at this time.
+    pub complete_at: Timestamp,
+}
+
+/// A manifest's entry.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DataObject {
+    /// Its name.
+    pub name: ObjectName,
+    /// Only these count. Its first batch may begin earlier, and after a restore it may have later batches.
+    pub offsets: Range<Offset>,
+    /// Its whole size.
+    pub bytes: u64,
+    /// The size of the index at its end.
+    pub index_bytes: u64,
+    /// The largest timestamp of its records.
+    pub max_timestamp: Timestamp,
+    /// When it was written.
+    pub uploaded_at: Timestamp,
+}
+
+/// An object with older entries of a manifest.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Page {
+    /// Its name.
+    pub name: ObjectName,
+    /// The offset after its last entry.
+    pub end: Offset,
+}
+
+/// The topic from which some offsets were restored.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Origin {
+    /// Its cluster.
+    pub cluster: ClusterId,
+    /// Its id there.
+    pub topic: TopicId,
+    /// Those that aren't copied yet.
+    pub offsets: Range<Offset>,
+}
+
+impl DataObject {
+    /// The time from which retention counts its age.
+    pub fn time(&self) -> Timestamp {
+        match self.max_timestamp {
+            Timestamp(..0) => self.uploaded_at,
+            time => time,
+        }
+    }
+}
+
+impl Manifest {
+    /// Adds the next object, whose batches have these leader epochs.
+    pub fn append(&mut self, object: DataObject, epochs: &[(LeaderEpoch, Offset)]) {
+        assert_eq!(object.offsets.start, self.end, "a manifest has no gaps");
+        self.end = object.offsets.end;
+        self.objects.push(object);
+        self.epochs.extend(epochs);
+        self.epochs.dedup_by_key(|it| it.0);
+    }
+
+    /// Drops what is below this offset, which may be beyond the end.
+    pub fn move_start(&mut self, offset: Offset) {
+        let start = self.start.max(offset);
+        if start > self.end {
+            self.epochs.clear();
+        }
+        (self.start, self.end) = (start, self.end.max(start));
+        self.objects.retain(|it| it.offsets.end > start);
+        self.pages.retain(|it| it.end > start);
+        let begun = self.epochs.partition_point(|it| it.1 <= start);
+        self.epochs.drain(..begun.saturating_sub(1));
+        self.mark_copied(start);
+    }
+
+    /// The manifest with which another topic takes over the records below `end` from this one.
+    pub fn restored(mut self, cluster: ClusterId, topic: TopicId, end: Offset) -> Manifest {
+        self.end = end.clamp(self.start, self.end);
+        let offsets = self.start..self.end;
+        self.objects
+            .retain(|it| it.offsets.start.max(offsets.start) < offsets.end);
+        if let Some(last) = self.objects.last_mut() {
+            last.offsets.end = self.end;
+        }
+        self.epochs.retain(|it| it.1 < offsets.end);
+        self.pages.clear();
+        self.origins.push(Origin {
+            cluster,
+            topic,
+            offsets,
+        });
+        for origin in &mut self.origins {
+            origin.offsets.end = origin.offsets.end.min(self.end);
+        }
+        self.mark_copied(self.start);
+        self
+    }
+
+    /// The restored objects below this offset are in the partition's own folder now.
+    pub fn mark_copied(&mut self, end: Offset) {
+        self.origins.retain_mut(|it| {
+            it.offsets.start = it.offsets.start.max(end);
+            !it.offsets.is_empty()
+        });
+    }
+
+    /// `None` if the object is in the partition's own folder.
+    pub fn origin_of(&self, object: &DataObject) -> Option<&Origin> {
+        let last = object.offsets.end + -1;
+        self.origins.iter().find(|it| it.offsets.contains(&last))
+    }
+
+    /// The object with this offset, and all later ones.
+    pub fn objects_from(&self, offset: Offset) -> &[DataObject] {
+        &self.objects[self.objects.partition_point(|it| it.offsets.end <= offset)..]
+    }
+
+    /// The entries that are in no page.
+    pub fn unpaged(&self) -> &[DataObject] {
+        self.objects_from(self.pages.last().map_or(self.start, |it| it.end))
+    }
+
+    /// Adds a page if there are enough entries for one, and returns them.
+    pub fn add_page(&mut self, name: ObjectName) -> Option<Vec<DataObject>> {
+        let entries = self.unpaged().get(..PAGE_ENTRIES)?.to_vec();
+        let end = entries.last()?.offsets.end;
+        self.pages.push(Page { name, end });
+        Some(entries)
+    }
+
+    /// All objects that it needs.
+    pub fn names(&self) -> impl Iterator<Item = ObjectName> + '_ {
+        let pages = self.pages.iter().map(|it| it.name);
+        self.objects.iter().map(|it| it.name).chain(pages)
+    }
+
+    /// The size of its data objects.
+    pub fn bytes(&self) -> u64 {
+        self.objects.iter().map(|it| it.bytes).sum()
+    }
+
+    /// The largest epoch that isn't above this one, and the offset after it. `None` unless a later epoch follows.
+    pub fn end_of_epoch(&self, epoch: LeaderEpoch) -> Option<(LeaderEpoch, Offset)> {
+        let (earlier, later) = self
+            .epochs
+            .split_at(self.epochs.partition_point(|it| it.0 <= epoch));
+        Some((earlier.last().map_or(epoch, |it| it.0), later.first()?.1))
+    }
+
+    /// What the metadata keep of it.
+    pub fn summary(&self, name: ObjectName) -> ManifestSummary {
+        let objects = || self.objects.iter();
+        ManifestSummary {
+            name,
+            purpose: self.purpose,
+            start: self.start,
+            end: self.end,
+            first_epoch: self.epochs.first().map(|it| it.0),
+            last_epoch: self.epochs.last().map(|it| it.0),
+            bytes: self.bytes(),
+            oldest: self.objects.first().map(|it| (it.time(), it.bytes)),
+            newest: objects().map(DataObject::time).max(),
+            complete_at: self.complete_at,
+            key: self.key,
+            origins: self.origins.clone(),
+        }
+    }
+}

@@ -1,0 +1,214 @@
+//! [`Policy`]: when a partition's leader uploads, and what it lets expire.
+
+use klamm_model::{Offset, Timestamp};
+
+use super::{KeyId, Manifest, ManifestSummary, Purpose, RemoteLog};
+use crate::metadata::TopicConfig;
+
+/// A compacted log is uploaded again when its backup is this many times as large.
+const BACKUP_GROWTH_MAX: u64 = 2;
+/// A small log may be smaller than the indexes of its objects.
+const OVERHEAD_BYTES: u64 = 64 << 10;
+
+/// The leader's own log.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct LocalLog {
+    /// Its first offset.
+    pub start: Offset,
+    /// The records below this offset are on disk and committed, and their transactions have ended.
+    pub stable_end: Offset,
+    /// Where its active segment begins.
+    pub sealed_end: Offset,
+    /// The offset that the next record gets.
+    pub end: Offset,
+    /// The size of all segments.
+    pub bytes: u64,
+    /// At least this much of that isn't uploaded.
+    pub backlog_bytes: u64,
+}
+
+/// What a leader does next.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Task {
+    /// Appends the records that only the backup has.
+    Download,
+    /// Uploads records, and does what [`Task::Maintain`] does.
+    Upload,
+    /// Drops expired objects from the manifest, and copies restored ones. It needs no log.
+    Maintain,
+    /// Gives up the manifest of a topic that is neither tiered nor backed up any more.
+    Discard,
+}
+
+/// The rules for one topic, at one moment.
+#[derive(Clone, Copy)]
+pub struct Policy<'a> {
+    /// The topic's configs.
+    pub config: &'a TopicConfig,
+    /// The key for its data objects, if they are to be encrypted.
+    pub key: Option<KeyId>,
+    /// Whether the node makes backups.
+    pub backs_up: bool,
+    /// Whether any node does.
+    pub keeps_backups: bool,
+    /// How long a record may wait for its upload.
+    pub interval_ms: i64,
+    /// When an operator last asked for a backup.
+    pub requested_at: Timestamp,
+    /// The current time.
+    pub now: Timestamp,
+    /// The same, unless the clock has just jumped.
+    pub retention_time: Timestamp,
+}
+
+impl LocalLog {
+    /// About how much of it is above this offset.
+    pub fn bytes_from(&self, offset: Offset) -> u64 {
+        let share = (self.end - offset.max(self.start)).max(0) as f64
+            / (self.end - self.start).max(1) as f64;
+        (self.bytes as f64 * share).ceil() as u64
+    }
+}
+
+impl Policy<'_> {
+    /// `None` if the topic isn't uploaded.
+    pub fn purpose(&self) -> Option<Purpose> {
+        match &self.config.tier {
+            Some(tier) => tier.is_copied.then_some(Purpose::Tier),
+            None => self.backs_up.then_some(Purpose::Backup),
+        }
+    }
+
+    /// Whether a backup needs all stable records now, whatever `remote.copy.lag.*` says.
+    pub fn is_backup_due(&self, remote: &RemoteLog) -> bool {
+        self.backs_up && self.is_older_than(self.interval_ms, remote)
+    }
+
+    /// `None` if the bucket is up to date.
+    pub fn next_task(&self, remote: &RemoteLog, local: &LocalLog) -> Option<Task> {
+        let backup = remote
+            .manifest
+            .as_ref()
+            .filter(|it| it.purpose == Purpose::Backup);
+        let is_restored = backup.is_some_and(|it| !it.origins.is_empty());
+        if local.end < remote.end() && (backup.is_none() || self.backs_up || is_restored) {
+            return backup.map(|_| Task::Download);
+        }
+        let is_needed = is_restored && local.stable_end < remote.end();
+        if backup.is_some()
+            && !self.backs_up
+            && !is_needed
+            && (!self.keeps_backups || self.purpose().is_some())
+        {
+            return Some(Task::Discard);
+        }
+        if self.is_upload_due(remote, local) {
+            return Some(Task::Upload);
+        }
+        self.needs_maintenance(remote, local)
+            .then_some(Task::Maintain)
+    }
+
+    /// Whether [`Task::Maintain`] would change anything.
+    pub fn needs_maintenance(&self, remote: &RemoteLog, local: &LocalLog) -> bool {
+        let has_work = |it: &ManifestSummary| {
+            let expires =
+                |(time, bytes)| self.expires(time, it.bytes - bytes + local.backlog_bytes);
+            !it.origins.is_empty() || it.oldest.is_some_and(expires)
+        };
+        let has_deleted = |it: &ManifestSummary| it.start < remote.log_start(local.start);
+        remote.manifest.as_ref().is_some_and(has_deleted) || remote.tier().is_some_and(has_work)
+    }
+
+    fn is_upload_due(&self, remote: &RemoteLog, local: &LocalLog) -> bool {
+        let (end, Some(purpose)) = (remote.end(), self.purpose()) else {
+            return false;
+        };
+        if remote
+            .manifest
+            .as_ref()
+            .is_some_and(|it| it.purpose != purpose || self.is_obsolete(it, local))
+        {
+            return local.stable_end >= end;
+        }
+        let local_ms = self.config.tier.and_then(|it| it.local_retention.ms);
+        let wait_ms = local_ms.into_iter().fold(self.interval_ms, i64::min);
+        let has_segment = local.sealed_end.max(local.start) > end;
+        local.stable_end > end && (has_segment || self.is_older_than(wait_ms, remote))
+    }
+
+    fn is_older_than(&self, age_ms: i64, remote: &RemoteLog) -> bool {
+        // After a change of the clock, the time may be in the future.
+        let is_old =
+            |time: Timestamp| time < self.requested_at || (self.now - time).abs() >= age_ms;
+        remote
+            .manifest
+            .as_ref()
+            .is_none_or(|it| is_old(it.complete_at))
+    }
+
+    /// Whether a backup has to be replaced as a whole.
+    fn is_obsolete(&self, manifest: &ManifestSummary, local: &LocalLog) -> bool {
+        let is_bloated = self.config.cleanup_policy.compacts()
+            && manifest.bytes > BACKUP_GROWTH_MAX * local.bytes + OVERHEAD_BYTES;
+        manifest.purpose == Purpose::Backup
+            && (is_bloated || manifest.key != self.key || !manifest.origins.is_empty())
+    }
+
+    /// The manifest to which an upload adds its objects. `committed` is `None` unless the log continues it.
+    ///
+    /// It fails if that would lose tiered records.
+    pub fn base_for_upload(
+        &self,
+        committed: Option<Manifest>,
+        remote: &RemoteLog,
+        local: &LocalLog,
+    ) -> Result<Manifest, String> {
+        let is_usable = |it: &ManifestSummary| {
+            self.purpose() == Some(it.purpose) && !self.is_obsolete(it, local)
+        };
+        let mut committed = match committed
+            .filter(|_| remote.manifest.as_ref().is_some_and(is_usable))
+        {
+            Some(manifest) => manifest,
+            None if remote.tier().is_some() => {
+                return Err("the leader's log doesn't continue the records in the bucket".into())
+            }
+            None => Manifest {
+                key: self.key,
+                ..Manifest::default()
+            },
+        };
+        self.expire(&mut committed, remote, local);
+        if committed.objects.is_empty() {
+            committed.move_start(local.start);
+        }
+        match committed.end < local.start {
+            true => Err(format!(
+                "offsets {} to {} are neither in the bucket nor on the leader: elect a replica that has them, or delete the records before offset {}",
+                committed.end, local.start + -1, local.start
+            )),
+            false => Ok(committed),
+        }
+    }
+
+    /// Drops what is deleted or has expired. A backup follows the start of its log.
+    pub fn expire(&self, manifest: &mut Manifest, remote: &RemoteLog, local: &LocalLog) {
+        manifest.move_start(remote.log_start(local.start));
+        let mut rest = manifest.bytes() + local.backlog_bytes;
+        let expired = manifest.objects.iter().take_while(|it| {
+            rest -= it.bytes;
+            remote.tier().is_some() && self.expires(it.time(), rest)
+        });
+        if let Some(last) = expired.last() {
+            manifest.move_start(last.offsets.end);
+        }
+    }
+
+    /// For the oldest object, after which the log has `rest` bytes.
+    fn expires(&self, time: Timestamp, rest: u64) -> bool {
+        self.config
+            .retention()
+            .is_exceeded(self.retention_time - time, rest)
+    }
+}

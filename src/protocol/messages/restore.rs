@@ -1,0 +1,41 @@
+//! Restore (Klamm's own): creates topics from the bucket. A whole cluster takes several requests. DescribeRemote shows when the records are back.
+
+use klamm_kafka_derive::Kafka;
+use serde::{Deserialize, Serialize};
+
+use klamm_model::{ErrorCode, Timestamp};
+
+/// Identifies this API as a type.
+pub struct Api;
+
+/// The body of the request.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Kafka)]
+pub struct Request {
+    /// The original cluster. Nil means this one if it knows the topic, and otherwise the only other one in the bucket.
+    pub cluster_id: Option<String>,
+    /// The name or the id of one topic, which may be deleted. Nil restores all topics and settings.
+    pub topic: Option<String>,
+    /// Another name for that topic.
+    pub new_name: Option<String>,
+    /// Topics to leave out of a cluster's restore.
+    pub skipped_topics: Vec<String>,
+    /// Each partition ends before its first batch with a later timestamp; -1 for no limit.
+    pub until: Timestamp,
+}
+
+/// The body of the response.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Kafka)]
+pub struct Response {
+    /// 0 if there is no error.
+    pub error_code: ErrorCode,
+    /// A human-readable error message.
+    pub error_message: Option<String>,
+    /// The original cluster.
+    pub cluster_id: String,
+    /// The topics that this request has created.
+    pub topics: Vec<String>,
+    /// The request is to be repeated until this is 0.
+    pub remaining_topics: u64,
+    /// What the operator should know about those topics.
+    pub warnings: Vec<String>,
+}

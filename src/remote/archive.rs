@@ -1,0 +1,258 @@
+//! [`Archive`]: the bucket's layout. Nothing here is cached.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures_util::{stream, StreamExt, TryStreamExt};
+use klamm_bucket::{Bucket, BucketError, Result};
+use klamm_config::Remote;
+use klamm_engine::metadata::MetadataImage;
+use klamm_engine::tier::{DataObject, KeyId, Manifest, ObjectKind, ObjectName};
+use klamm_model::{ClusterId, LeaderEpoch, PartitionId, TopicId};
+use serde::de::DeserializeOwned;
+use serde::Serialize;
+use uuid::Uuid;
+
+use crate::block::{self, BackupKey};
+
+const PAGES_AT_ONCE: usize = 16;
+
+/// A bucket, which several clusters may share, and the backup key. Clones are cheap.
+#[derive(Clone)]
+pub struct Archive {
+    pub(crate) bucket: Bucket,
+    pub(crate) key: Option<Arc<BackupKey>>,
+}
+
+/// The objects of one partition, or a cluster's snapshots.
+#[derive(Clone)]
+pub struct Folder {
+    pub(crate) archive: Archive,
+    pub(crate) path: String,
+}
+
+/// A name that no object has had.
+pub fn new_name(sequence: u64, epoch: LeaderEpoch, kind: ObjectKind) -> ObjectName {
+    ObjectName {
+        sequence,
+        epoch,
+        random: random(),
+        kind,
+    }
+}
+
+fn random() -> u64 {
+    let (high, low) = Uuid::new_v4().as_u64_pair();
+    high ^ low
+}
+
+impl Archive {
+    /// `None` if the config has no bucket. It contacts nobody.
+    pub fn open(config: &Remote) -> Result<Option<Archive>, String> {
+        let key = config
+            .backup_key_file
+            .as_deref()
+            .map(BackupKey::read)
+            .transpose()?
+            .map(Arc::new);
+        Ok(Bucket::open(config)?.map(|bucket| Archive { bucket, key }))
+    }
+
+    /// `None` without a backup key.
+    pub fn key_id(&self) -> Option<KeyId> {
+        self.key.as_ref().map(|it| it.id)
+    }
+
+    /// Lists, writes, reads and deletes a small object, as a broker has to.
+    pub async fn check(&self) -> Result<()> {
+        let folder = format!("check-{:016x}", random());
+        let path = format!("{folder}/probe");
+        self.bucket.list(&folder).await?;
+        self.bucket.put(&path, "klamm".into()).await?;
+        let read = self.bucket.get(&path, Some(1..3)).await;
+        read.and(self.bucket.delete(&folder, vec!["probe".into()]).await)
+    }
+
+    /// Writes a new marker, and returns its number.
+    pub async fn write_marker(&self, cluster: &ClusterId) -> Result<u64> {
+        let (marker, text) = (
+            random(),
+            "The brokers of this Klamm cluster recognise their bucket by this object.\n",
+        );
+        self.bucket
+            .put(&format!("{cluster}/{}", marker_name(marker)), text.into())
+            .await?;
+        Ok(marker)
+    }
+
+    /// Fails unless the marker is there.
+    pub async fn find_marker(&self, cluster: &ClusterId, marker: u64) -> Result<()> {
+        self.bucket
+            .get(&format!("{cluster}/{}", marker_name(marker)), None)
+            .await
+            .map(drop)
+    }
+
+    /// Deletes a marker that the cluster hasn't accepted.
+    pub async fn delete_marker(&self, cluster: &ClusterId, marker: u64) -> Result<()> {
+        self.bucket
+            .delete(&cluster.0, vec![marker_name(marker)])
+            .await
+    }
+
+    /// The folder of a partition.
+    pub fn partition(&self, cluster: &ClusterId, id: PartitionId) -> Folder {
+        self.folder(format!("{cluster}/{}/{}", id.topic_id, id.partition))
+    }
+
+    /// The folder of a cluster's snapshots.
+    pub fn snapshots(&self, cluster: &ClusterId) -> Folder {
+        self.folder(format!("{cluster}/metadata"))
+    }
+
+    /// Deletes all objects of a topic. Returns how many there were.
+    pub async fn purge(&self, cluster: &ClusterId, topic: TopicId) -> Result<usize> {
+        let (path, mut count) = (format!("{cluster}/{topic}"), 0);
+        for partition in self.bucket.folders(&path).await? {
+            let folder = self.folder(format!("{path}/{partition}"));
+            folder
+                .sweep(|_| {
+                    count += 1;
+                    true
+                })
+                .await?;
+        }
+        self.bucket.delete(&path, Vec::new()).await?;
+        Ok(count)
+    }
+
+    fn folder(&self, path: String) -> Folder {
+        Folder {
+            archive: self.clone(),
+            path,
+        }
+    }
+}
+
+fn marker_name(marker: u64) -> String {
+    format!("{marker:016x}.marker")
+}
+
+impl Folder {
+    /// An object's path in the bucket.
+    pub fn path_of(&self, name: ObjectName) -> String {
+        format!("{}/{name}", self.path)
+    }
+
+    /// The size of each object.
+    pub async fn list(&self) -> Result<BTreeMap<ObjectName, u64>> {
+        self.sweep(|_| false).await
+    }
+
+    /// Deletes the garbage, and returns the size of each other object. What no broker has written stays.
+    pub async fn sweep(
+        &self,
+        mut is_garbage: impl FnMut(ObjectName) -> bool,
+    ) -> Result<BTreeMap<ObjectName, u64>> {
+        let (mut manifests, mut others, mut kept) = (Vec::new(), Vec::new(), BTreeMap::new());
+        for (file, size) in self.archive.bucket.list(&self.path).await? {
+            let unfinished = file.split_once('#').map(|it| it.0);
+            match ObjectName::parse(unfinished.unwrap_or(&file)).map(|it| (it, is_garbage(it))) {
+                Some((name, true)) if name.kind == ObjectKind::Manifest => manifests.push(file),
+                Some((_, true)) => others.push(file),
+                Some((name, false)) if unfinished.is_none() => _ = kept.insert(name, size),
+                _ => {}
+            }
+        }
+        // In this order, so that every manifest in the bucket has its objects.
+        for names in [manifests, others].into_iter().filter(|it| !it.is_empty()) {
+            self.archive.bucket.delete(&self.path, names).await?;
+        }
+        Ok(kept)
+    }
+
+    /// Reads a manifest with all its pages.
+    pub async fn read_manifest(&self, name: ObjectName) -> Result<Manifest> {
+        let mut manifest: Manifest = self.read_value(name, None, None).await?;
+        let pages = Vec::from_iter(
+            manifest
+                .pages
+                .iter()
+                .map(|it| self.read_value::<Vec<DataObject>>(it.name, None, None)),
+        );
+        let paged = stream::iter(pages)
+            .buffered(PAGES_AT_ONCE)
+            .try_concat()
+            .await?;
+        manifest.objects.splice(..0, paged);
+        manifest.move_start(manifest.start);
+        Ok(manifest)
+    }
+
+    /// Writes a manifest, after any new pages that it needs.
+    pub async fn write_manifest(&self, name: ObjectName, manifest: &mut Manifest) -> Result<()> {
+        loop {
+            let page = new_name(name.sequence, name.epoch, ObjectKind::Page);
+            match manifest.add_page(page) {
+                Some(entries) => self.write_value(page, &entries, None).await?,
+                None => break,
+            }
+        }
+        let stored = Manifest {
+            objects: manifest.unpaged().to_vec(),
+            ..manifest.clone()
+        };
+        self.write_value(name, &stored, None).await
+    }
+
+    /// Writes an encrypted snapshot of the metadata.
+    pub async fn write_snapshot(&self, name: ObjectName, image: &MetadataImage) -> Result<()> {
+        let key = self
+            .archive
+            .key
+            .as_deref()
+            .expect("only a node with a key makes backups");
+        self.write_value(name, image, Some(key)).await
+    }
+
+    pub(crate) async fn read_block(
+        &self,
+        name: ObjectName,
+        range: Option<Range<u64>>,
+        key: Option<&BackupKey>,
+    ) -> Result<Bytes> {
+        let position = range.as_ref().map_or(0, |it| it.start);
+        let block = self.archive.bucket.get(&self.path_of(name), range).await?;
+        block::open(block, name, position, key).map_err(|reason| self.damaged(name, reason))
+    }
+
+    pub(crate) async fn read_value<T: DeserializeOwned>(
+        &self,
+        name: ObjectName,
+        range: Option<Range<u64>>,
+        key: Option<&BackupKey>,
+    ) -> Result<T> {
+        rmp_serde::from_slice(&self.read_block(name, range, key).await?)
+            .map_err(|error| self.damaged(name, error))
+    }
+
+    async fn write_value(
+        &self,
+        name: ObjectName,
+        value: &impl Serialize,
+        key: Option<&BackupKey>,
+    ) -> Result<()> {
+        let mut object = Vec::new();
+        block::append_value(&mut object, name, value, key);
+        self.archive
+            .bucket
+            .put(&self.path_of(name), object.into())
+            .await
+    }
+
+    pub(crate) fn damaged(&self, name: ObjectName, reason: impl ToString) -> BucketError {
+        BucketError::Damaged(self.path_of(name), reason.to_string())
+    }
+}

@@ -1,0 +1,131 @@
+//! A data object: chunks of unchanged batches, and then their [`Index`]. Each is a block.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::sync::Arc;
+
+use klamm_engine::tier::{DataObject, ObjectName};
+use klamm_model::{LeaderEpoch, Offset, Timestamp};
+use klamm_record::BatchHeader;
+use klamm_storage::log::AbortedTransactions;
+use serde::{Deserialize, Serialize};
+
+use crate::block::{self, BackupKey};
+use crate::{Folder, Result};
+
+/// The size of a download, unless a batch is larger.
+pub const CHUNK_BYTES: usize = 2 << 20;
+/// An object ends with the chunk that reaches this size. One request writes it, so no multipart upload is ever left behind.
+pub const OBJECT_BYTES: usize = 32 << 20;
+
+#[derive(Default, Serialize, Deserialize)]
+pub struct Index {
+    pub chunks: Vec<Chunk>,
+    /// The producer, first offset and marker's offset of each aborted transaction with batches here. The marker may come later.
+    pub aborted: BTreeSet<(i64, Offset, Offset)>,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Chunk {
+    pub offsets: Range<Offset>,
+    pub bytes: Range<u64>,
+    pub max_timestamp: Timestamp,
+}
+
+/// A data object in memory.
+pub struct ObjectBuilder {
+    folder: Folder,
+    name: ObjectName,
+    key: Option<Arc<BackupKey>>,
+    offsets: Range<Offset>,
+    contents: Vec<u8>,
+    index: Index,
+    epochs: Vec<(LeaderEpoch, Offset)>,
+}
+
+impl ObjectBuilder {
+    /// For about `bytes` of batches from the offset `start` on.
+    pub fn new(folder: &Folder, name: ObjectName, start: Offset, bytes: usize) -> ObjectBuilder {
+        ObjectBuilder {
+            folder: folder.clone(),
+            name,
+            key: None,
+            offsets: start..start,
+            contents: Vec::with_capacity(bytes + bytes.min(2 * CHUNK_BYTES)),
+            index: Index::default(),
+            epochs: Vec::new(),
+        }
+    }
+
+    /// Encrypts the batches that are added with the backup key.
+    pub fn encrypt(&mut self) {
+        self.key = self.folder.archive.key.clone();
+    }
+
+    /// Adds the next batches of the log as one chunk. Returns the offset after them.
+    pub fn add(&mut self, batches: &[u8], aborted: &AbortedTransactions) -> Offset {
+        let (first, position, mut max_timestamp) = (
+            self.offsets.end,
+            self.contents.len() as u64,
+            Timestamp::NONE,
+        );
+        for (header, _) in BatchHeader::each_in(batches) {
+            assert!(
+                (header.base_offset..header.next_offset()).contains(&self.offsets.end),
+                "a log has no gaps"
+            );
+            if self
+                .epochs
+                .last()
+                .is_none_or(|it| it.0 != header.leader_epoch)
+            {
+                self.epochs.push((header.leader_epoch, self.offsets.end));
+            }
+            self.offsets.end = header.next_offset();
+            max_timestamp = max_timestamp.max(header.max_timestamp);
+        }
+        block::append(&mut self.contents, self.name, batches, self.key.as_deref());
+        let aborted = aborted.overlapping(first, self.offsets.end);
+        self.index.aborted.extend(
+            aborted
+                .iter()
+                .map(|it| (it.producer_id, it.first_offset, it.marker_offset)),
+        );
+        self.index.chunks.push(Chunk {
+            offsets: first..self.offsets.end,
+            bytes: position..self.contents.len() as u64,
+            max_timestamp,
+        });
+        self.offsets.end
+    }
+
+    /// Its size so far.
+    pub fn bytes(&self) -> usize {
+        self.contents.len()
+    }
+
+    /// Writes it. Returns its entry for the manifest, and its leader epochs.
+    pub async fn upload(mut self) -> Result<(DataObject, Vec<(LeaderEpoch, Offset)>)> {
+        let index_start = self.bytes();
+        block::append_value(&mut self.contents, self.name, &self.index, None);
+        let entry = DataObject {
+            name: self.name,
+            bytes: self.bytes() as u64,
+            index_bytes: (self.bytes() - index_start) as u64,
+            offsets: self.offsets,
+            max_timestamp: self
+                .index
+                .chunks
+                .iter()
+                .map(|it| it.max_timestamp)
+                .fold(Timestamp::NONE, Ord::max),
+            uploaded_at: Timestamp::now(),
+        };
+        self.folder
+            .archive
+            .bucket
+            .put(&self.folder.path_of(self.name), self.contents.into())
+            .await?;
+        Ok((entry, self.epochs))
+    }
+}

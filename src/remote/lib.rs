@@ -1,0 +1,27 @@
+//! What a cluster keeps in its bucket, and how it is written and read (ADR 0061). `klamm_engine::tier` has the rules, and
+//! `klamm_actors::tier` applies them.
+//!
+//! ```text
+//! <cluster id>/<number>.marker                 by which the brokers recognise the bucket
+//! <cluster id>/metadata/<name>.metadata        encrypted snapshots of the metadata
+//! <cluster id>/<topic id>/<partition>/<name>   data objects, manifests and their pages
+//! ```
+//!
+//! No object is ever changed. Each consists of checksummed blocks (`block`).
+
+mod archive;
+mod backup;
+mod block;
+mod cache;
+mod data_object;
+mod reader;
+mod search;
+
+pub use archive::{new_name, Archive, Folder};
+pub use backup::Backup;
+pub use data_object::{ObjectBuilder, CHUNK_BYTES, OBJECT_BYTES};
+pub use klamm_bucket::{BucketError, Result};
+pub use reader::{Excerpt, Reader, RemotePartition};
+
+/// The most that a batch may decompress to.
+pub const RECORDS_BYTES_MAX: usize = 1 << 30;

@@ -1,0 +1,308 @@
+//! [`Reader`]: reads a partition's records from the bucket, through the caches.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::FutureExt;
+use klamm_engine::tier::{DataObject, Manifest, ObjectName};
+use klamm_model::{ClusterId, Offset, PartitionId};
+use klamm_record::{Batch, BatchHeader};
+use klamm_storage::log::AbortedTransactions;
+use tokio::runtime::Handle;
+
+use crate::cache::Cache;
+use crate::data_object::{Chunk, Index};
+use crate::{Archive, BucketError, Folder, Result};
+
+/// How far ahead of a sequential reader chunks are downloaded.
+const CHUNKS_AHEAD: usize = 8;
+/// What a manifest is expected to take until it is loaded.
+const MANIFEST_BYTES: u64 = 64 << 10;
+/// Chunks and indexes that nobody has read for this long give their memory back.
+const UNUSED_MAX: Duration = Duration::from_secs(60);
+
+/// One for each node.
+pub struct Reader {
+    /// The bucket.
+    pub archive: Archive,
+    manifests: Cache<Arc<Manifest>>,
+    indexes: Cache<Arc<LoadedIndex>>,
+    chunks: Cache<Bytes>,
+}
+
+pub(crate) struct LoadedIndex {
+    chunks: Vec<Chunk>,
+    aborted: AbortedTransactions,
+    bytes: usize,
+}
+
+/// A partition as of one manifest.
+pub struct RemotePartition<'a> {
+    /// Its objects.
+    pub manifest: Arc<Manifest>,
+    /// The manifest's name.
+    pub name: ObjectName,
+    pub(crate) folder: Folder,
+    reader: &'a Reader,
+    partition: i32,
+}
+
+/// Consecutive batches.
+pub struct Excerpt {
+    /// The offsets that count, beginning with the requested one. There may be batches before and after them.
+    pub offsets: Range<Offset>,
+    /// As they were in the log.
+    pub batches: Bytes,
+    /// At least those with batches here.
+    pub aborted: AbortedTransactions,
+    path: String,
+}
+
+impl Reader {
+    /// Downloads run on `runtime`.
+    pub fn new(archive: Archive, cache_bytes: u64, runtime: Handle) -> Reader {
+        Reader {
+            archive,
+            manifests: Cache::new(
+                cache_bytes / 16 * 3,
+                |it| size_of_val(&*it.objects),
+                runtime.clone(),
+            ),
+            indexes: Cache::new(cache_bytes / 16, |it| it.bytes, runtime.clone()),
+            chunks: Cache::new(cache_bytes / 4 * 3, Bytes::len, runtime),
+        }
+    }
+
+    /// Loads the manifest with this name.
+    pub async fn open(
+        &self,
+        cluster: &ClusterId,
+        id: PartitionId,
+        name: ObjectName,
+    ) -> Result<RemotePartition<'_>> {
+        let folder = self.archive.partition(cluster, id);
+        let load = || {
+            let folder = folder.clone();
+            async move { folder.read_manifest(name).await.map(Arc::new) }
+        };
+        let manifest = self
+            .manifests
+            .get(&(folder.path_of(name), 0), MANIFEST_BYTES, load)
+            .await?;
+        Ok(RemotePartition {
+            manifest,
+            name,
+            folder,
+            reader: self,
+            partition: id.partition,
+        })
+    }
+
+    /// Caches a manifest that was just written.
+    pub fn remember(&self, folder: &Folder, name: ObjectName, manifest: Manifest) {
+        self.manifests
+            .insert((folder.path_of(name), 0), manifest.into());
+    }
+
+    /// To be called now and then.
+    pub fn drop_unused(&self) {
+        self.chunks.drop_unused(UNUSED_MAX);
+        self.indexes.drop_unused(UNUSED_MAX);
+    }
+}
+
+impl LoadedIndex {
+    /// The chunks that have any of these offsets.
+    pub fn chunks_in(&self, offsets: Range<Offset>) -> &[Chunk] {
+        let rest = &self.chunks[self
+            .chunks
+            .partition_point(|it| it.offsets.end <= offsets.start)..];
+        &rest[..rest.partition_point(|it| it.offsets.start < offsets.end)]
+    }
+}
+
+impl RemotePartition<'_> {
+    /// The chunk with this offset, for a reader that takes at most `bytes_max` of it. If that is all the rest, the next
+    /// chunks are downloaded too.
+    pub async fn read(&self, offset: Offset, bytes_max: usize) -> Result<Excerpt> {
+        let (excerpt, position) = self.excerpt(offset).await?;
+        let first = BatchHeader::each_in(&excerpt.batches)
+            .find(|(header, _)| header.next_offset() > offset);
+        if first.is_none_or(|(_, place)| {
+            place.end.max(place.start.saturating_add(bytes_max)) >= excerpt.batches.len()
+        }) {
+            self.reader.chunks.finish(&(excerpt.path.clone(), position));
+            self.read_ahead(excerpt.offsets.end);
+        }
+        Ok(excerpt)
+    }
+
+    /// The chunk with this offset, for a search that needs it once.
+    pub(crate) async fn peek(&self, offset: Offset) -> Result<Excerpt> {
+        let (excerpt, position) = self.excerpt(offset).await?;
+        self.reader.chunks.finish(&(excerpt.path.clone(), position));
+        Ok(excerpt)
+    }
+
+    /// Fails for the first object that a listing of the folder lacks, or has with another size.
+    pub fn check_listing(&self, listed: &BTreeMap<ObjectName, u64>) -> Result<()> {
+        let manifest = &self.manifest;
+        let own = manifest
+            .objects
+            .iter()
+            .filter(|it| manifest.origin_of(it).is_none());
+        let lists = manifest.pages.iter().map(|it| it.name).chain([self.name]);
+        for (name, expected) in own
+            .map(|it| (it.name, Some(it.bytes)))
+            .chain(lists.map(|it| (it, None)))
+        {
+            let size = listed
+                .get(&name)
+                .ok_or_else(|| BucketError::Missing(self.folder.path_of(name)))?;
+            if let Some(expected) = expected.filter(|it| it != size) {
+                return Err(self
+                    .folder
+                    .damaged(name, format!("it has {size} bytes instead of {expected}")));
+            }
+        }
+        Ok(())
+    }
+
+    /// Copies a restored object from its origin to the partition's own folder.
+    pub async fn copy(&self, object: &DataObject) -> Result<()> {
+        let [from, to] = [&self.folder_of(object), &self.folder].map(|it| it.path_of(object.name));
+        self.reader.archive.bucket.copy(&from, &to).await
+    }
+
+    /// Also returns the chunk's position.
+    async fn excerpt(&self, offset: Offset) -> Result<(Excerpt, u64)> {
+        let lacks = |name| {
+            self.folder
+                .damaged(name, format!("it lacks offset {offset}"))
+        };
+        let object = self
+            .manifest
+            .objects_from(offset)
+            .first()
+            .ok_or_else(|| lacks(self.name))?;
+        let index = self.index(object).await?;
+        let chunk = index
+            .chunks_in(offset..offset + 1)
+            .first()
+            .ok_or_else(|| lacks(object.name))?;
+        let excerpt = Excerpt {
+            offsets: offset..chunk.offsets.end.min(object.offsets.end),
+            batches: self.chunk(object, chunk).await?,
+            aborted: index.aborted.clone(),
+            path: self.folder_of(object).path_of(object.name),
+        };
+        Ok((excerpt, chunk.bytes.start))
+    }
+
+    /// Starts downloads without waiting for them.
+    fn read_ahead(&self, from: Offset) {
+        let mut left = CHUNKS_AHEAD;
+        for object in self.manifest.objects_from(from) {
+            // One index more than is needed yet, so that the next object's chunks don't wait for it.
+            let index = self.index(object).now_or_never();
+            if left == 0 {
+                return;
+            }
+            let Some(Ok(index)) = index else {
+                left -= 1;
+                continue;
+            };
+            for chunk in index.chunks_in(from..object.offsets.end).iter().take(left) {
+                if !self.reader.chunks.may_read_ahead() {
+                    return;
+                }
+                self.chunk(object, chunk).now_or_never();
+                left -= 1;
+            }
+        }
+    }
+
+    pub(crate) async fn index(&self, object: &DataObject) -> Result<Arc<LoadedIndex>> {
+        let (
+            folder,
+            DataObject {
+                name,
+                bytes,
+                index_bytes,
+                ..
+            },
+        ) = (self.folder_of(object), object.clone());
+        let load = || {
+            let folder = folder.clone();
+            async move {
+                let Index { chunks, aborted } = folder
+                    .read_value(name, Some(bytes - index_bytes..bytes), None)
+                    .await?;
+                let aborted = AbortedTransactions::of(Vec::from_iter(aborted));
+                Ok(Arc::new(LoadedIndex {
+                    chunks,
+                    aborted,
+                    bytes: 2 * index_bytes as usize,
+                }))
+            }
+        };
+        self.reader
+            .indexes
+            .get(&(folder.path_of(name), 0), index_bytes, load)
+            .await
+    }
+
+    async fn chunk(&self, object: &DataObject, Chunk { bytes, .. }: &Chunk) -> Result<Bytes> {
+        let (folder, name) = (self.folder_of(object), object.name);
+        let load = || {
+            let (key, folder, bytes) = (
+                self.manifest.key.and(folder.archive.key.clone()),
+                folder.clone(),
+                bytes.clone(),
+            );
+            async move { folder.read_block(name, Some(bytes), key.as_deref()).await }
+        };
+        self.reader
+            .chunks
+            .get(
+                &(folder.path_of(name), bytes.start),
+                bytes.end - bytes.start,
+                load,
+            )
+            .await
+    }
+
+    fn folder_of(&self, object: &DataObject) -> Folder {
+        match self.manifest.origin_of(object) {
+            Some(origin) => self.reader.archive.partition(
+                &origin.cluster,
+                PartitionId {
+                    topic_id: origin.topic,
+                    partition: self.partition,
+                },
+            ),
+            None => self.folder.clone(),
+        }
+    }
+}
+
+impl Excerpt {
+    /// The batches that have any of its offsets, with checked checksums.
+    pub fn parse(&self) -> Result<Vec<Batch>> {
+        let mut batches =
+            Batch::parse_all(self.batches.clone()).map_err(|error| self.damaged(error))?;
+        batches.retain(|it| {
+            it.header().next_offset() > self.offsets.start
+                && it.header().base_offset < self.offsets.end
+        });
+        Ok(batches)
+    }
+
+    /// The error that names its object.
+    pub fn damaged(&self, reason: impl ToString) -> BucketError {
+        BucketError::Damaged(self.path.clone(), reason.to_string())
+    }
+}

@@ -1,0 +1,150 @@
+//! [`Transport`]: carries the requests of `object_store`, and explains the store's refusals.
+
+use std::io::Read;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use http::{Method, Request, Response};
+use http_body_util::BodyExt;
+use klamm_config::Remote;
+use klamm_transport::{http_agent, ClientTls};
+use object_store::client::{
+    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
+};
+use object_store::ClientOptions;
+use ureq::Agent;
+
+/// An upload may take as much longer as its bytes need at this rate.
+const BYTES_PER_SECOND_MIN: u64 = 256 << 10;
+/// More than the largest batch, and than the largest snapshot of the metadata.
+const RESPONSE_BYTES_MAX: u64 = 1 << 31;
+const IDLE_CONNECTIONS_MAX: usize = 32;
+/// How much of the store's explanation an error quotes.
+const MESSAGE_CHARS_MAX: usize = 300;
+
+/// Each request takes one of the runtime's blocking threads. It uses no proxy, and follows no redirect.
+#[derive(Clone, Debug)]
+pub struct Transport {
+    agent: Agent,
+    timeout: Duration,
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+struct Failure(String);
+
+impl Transport {
+    pub fn new(config: &Remote) -> Result<Transport, String> {
+        let tls = match &config.ca_file {
+            Some(file) => Some(
+                ClientTls::trusting(file).map_err(|error| format!("remote.ca_file: {error}"))?,
+            ),
+            None => ClientTls::trusting_system().ok(),
+        };
+        let settings = Agent::config_builder()
+            .http_status_as_error(false)
+            .max_redirects(0)
+            .proxy(None)
+            .max_idle_connections(IDLE_CONNECTIONS_MAX)
+            .max_idle_connections_per_host(IDLE_CONNECTIONS_MAX);
+        Ok(Transport {
+            agent: http_agent(settings.build(), tls),
+            timeout: Duration::from_millis(config.request_timeout_ms),
+        })
+    }
+
+    fn send(&self, request: Request<()>, body: &[u8]) -> Result<Response<Bytes>, ureq::Error> {
+        let timeout = self.timeout + Duration::from_secs(body.len() as u64 / BYTES_PER_SECOND_MIN);
+        let request = self
+            .agent
+            .configure_request(request)
+            .timeout_global(Some(timeout))
+            .build();
+        let response = match *request.method() {
+            Method::PUT | Method::POST => self.agent.run(request.map(|()| body)),
+            _ => self.agent.run(request),
+        };
+        let (head, body) = response?.into_parts();
+        let mut bytes = Vec::with_capacity(
+            body.content_length()
+                .filter(|it| *it < RESPONSE_BYTES_MAX)
+                .unwrap_or(0) as usize,
+        );
+        body.into_with_config()
+            .limit(RESPONSE_BYTES_MAX)
+            .reader()
+            .read_to_end(&mut bytes)?;
+        Ok(Response::from_parts(head, bytes.into()))
+    }
+}
+
+impl HttpConnector for Transport {
+    fn connect(&self, _: &ClientOptions) -> object_store::Result<HttpClient> {
+        Ok(HttpClient::new(self.clone()))
+    }
+}
+
+#[async_trait]
+impl HttpService for Transport {
+    async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        let (head, body) = request.into_parts();
+        let host = head
+            .uri
+            .authority()
+            .map(ToString::to_string)
+            .unwrap_or_default();
+        let (transport, body) = (self.clone(), body.collect().await?.to_bytes());
+        let sent = tokio::task::spawn_blocking(move || {
+            transport.send(Request::from_parts(head, ()), &body)
+        })
+        .await;
+        // The kind `Request` is repeated, which is safe since no object ever changes.
+        let (kind, reason) = match sent
+            .map_err(|panic| HttpError::new(HttpErrorKind::Unknown, panic))?
+        {
+            Err(error) => (
+                HttpErrorKind::Request,
+                format!("the request to {host} failed: {error}"),
+            ),
+            Ok(response) => match (refusal(&response), response.status().as_u16()) {
+                (None, _) => return Ok(response.map(Into::into)),
+                (Some(reason), 408 | 429 | 500..) => {
+                    (HttpErrorKind::Request, format!("{host} answers {reason}"))
+                }
+                (Some(reason), _) => (HttpErrorKind::Unknown, format!("{host} answers {reason}")),
+            },
+        };
+        Err(HttpError::new(kind, Failure(reason)))
+    }
+}
+
+/// A missing object is no refusal. The rest of the body is left out, since it may repeat the request's token.
+fn refusal(response: &Response<Bytes>) -> Option<String> {
+    let status = Some(response.status()).filter(|it| !it.is_success())?;
+    let body = String::from_utf8_lossy(response.body());
+    let element = |name: &str| {
+        let text = body.split_once(&format!("<{name}>"))?.1.split('<').next()?;
+        Some(String::from_iter(
+            text.chars()
+                .filter(|it| !it.is_control())
+                .take(MESSAGE_CHARS_MAX),
+        ))
+    };
+    let hint = match (status.as_u16(), element("Code").as_deref()) {
+        (404, Some("NoSuchKey" | "BlobNotFound")) => return None,
+        (404, Some(_)) => "; see remote.url",
+        (404, None) => "; see remote.endpoint",
+        (300..=399, _) | (_, Some("AuthorizationHeaderMalformed" | "InvalidRegion")) => {
+            "; see remote.region"
+        }
+        (401 | 403, _) => "; see remote.credentials",
+        _ => "",
+    };
+    let parts = [
+        Some(status.to_string()),
+        element("Code"),
+        element("Message"),
+    ];
+    Some(Vec::from_iter(parts.into_iter().flatten()).join(": ") + hint)
+}
