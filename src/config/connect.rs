@@ -26,6 +26,8 @@ section! {
         listen: List = List::from("127.0.0.0/8, ::1".to_owned()),
         /// The hosts that they may connect to.
         hosts: List = List::from("*".to_owned()),
+        /// The buckets in which S3 sinks may use the credentials of `[remote]`.
+        s3_buckets: List = List::default(),
         /// Directories for `${file:…}` and `${directory:…}`, besides `secrets` in the data directory.
         secret_directories: List = List::default(),
         /// Environment variables for `${env:…}`. A name that ends with `*` is a prefix.

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use super::checks::{key, require};
-use super::{ConfigError, Secret};
+use super::{Config, ConfigError, Secret};
 
 const MINUTE_MS: u64 = 60 * 1000;
 const DAY_MS: u64 = 24 * 60 * MINUTE_MS;
@@ -121,7 +121,11 @@ fn is_name(text: &str) -> bool {
             .all(|it| it.is_ascii_alphanumeric() || "-._".contains(it))
 }
 
-pub(super) fn validate(remote: &Remote) -> Result<(), ConfigError> {
+pub(super) fn validate(
+    Config {
+        remote, connect, ..
+    }: &Config,
+) -> Result<(), ConfigError> {
     key!(remote.upload_interval_ms).interval()?;
     key!(remote.cache_bytes).at_least(CACHE_BYTES_MIN)?;
     key!(remote.request_timeout_ms).timeout()?;
@@ -133,8 +137,22 @@ pub(super) fn validate(remote: &Remote) -> Result<(), ConfigError> {
         "remote.region",
         "must be a name such as eu-central-1",
     )?;
-    let is_for_cloud = remote.endpoint.is_some() || remote.credentials.is_some();
-    match remote.bucket_url()? {
+    let (url, lent) = (remote.bucket_url()?, &connect.s3_buckets.0);
+    if let Some(BucketUrl::Cloud(cloud, own, _)) = url.filter(|_| !lent.is_empty()) {
+        require(
+            cloud == Cloud::S3,
+            "connect.s3_buckets",
+            "needs credentials for S3 in [remote]",
+        )?;
+        require(
+            !lent.iter().any(|it| it.eq_ignore_ascii_case(own)),
+            "connect.s3_buckets",
+            "must not have the bucket of remote.url, whose objects connectors could then replace",
+        )?;
+    }
+    let is_for_cloud =
+        lent.is_empty() && (remote.endpoint.is_some() || remote.credentials.is_some());
+    match url {
         None => require(remote.backup_key_file.is_none() && !is_for_cloud, "remote.url", "is missing"),
         Some(BucketUrl::Directory(_)) => require(!is_for_cloud, "remote.url", "is a directory, which has no endpoint and no credentials; a bucket is written s3://name"),
         Some(BucketUrl::Cloud(..)) => require(remote.credentials.is_some(), "remote.credentials", "must name their source: static, file, web_identity or instance_role"),

@@ -24,7 +24,7 @@ impl Config {
         }
         security::validate(self)?;
         log::validate(&self.log)?;
-        remote::validate(&self.remote)?;
+        remote::validate(self)?;
         audit::validate(self)?;
         validate_topics(&self.topics)?;
         groups::validate(&self.groups)?;

@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use klamm_client::ProducerRecord;
+use klamm_harness::connect::start_node;
 use klamm_harness::{eventually, Cluster, Connect, NODES};
 use klamm_model::BrokerId;
 use serde_json::{json, Value};
@@ -109,4 +110,42 @@ fn each_record_is_in_one_file_through_kills_and_changes() {
     numbers.sort();
     assert_eq!(numbers, Vec::from_iter(0..count));
     assert!(files.keys().any(|path| path.contains("/shop=1/")));
+}
+
+#[test]
+#[ignore = "needs MinIO"]
+fn a_sink_borrows_the_credentials_of_its_node_only_for_listed_buckets() {
+    let store = Minio::start();
+    let [url, bucket, key, secret] = store.config().map(|it| it.1);
+    let node = start_node(&[
+        ("KLAMM__REMOTE__ENDPOINT", &url),
+        ("KLAMM__REMOTE__CREDENTIALS", "static"),
+        ("KLAMM__REMOTE__ACCESS_KEY_ID", &key),
+        ("KLAMM__REMOTE__SECRET_ACCESS_KEY", &secret),
+        ("KLAMM__CONNECT__S3_BUCKETS", &bucket),
+    ]);
+    let connect = Connect::of(&node);
+    connect.create_topic("orders", PARTITIONS);
+    let config = json!({
+        "connector.class": "io.confluent.connect.s3.S3SinkConnector", "topics": "orders", "flush.size": "1",
+        "value.converter": "StringConverter", "format.class": "io.confluent.connect.s3.format.json.JsonFormat",
+        "klamm.credentials": "node", "s3.bucket.name": bucket, "s3.send.digest": "true",
+    });
+    for (key, value, reason) in [
+        ("s3.bucket.name", "other", "connect.s3_buckets"),
+        ("store.url", &url, "remote.endpoint"),
+        ("s3.proxy.url", &url, "remote.endpoint"),
+    ] {
+        let mut wrong = config.clone();
+        wrong[key] = value.into();
+        let (status, answer) = connect.request("PUT", "/connectors/archive/config", &wrong);
+        assert!(
+            status == 400 && answer.to_string().contains(reason),
+            "{answer}"
+        );
+    }
+    connect.start("archive", &config);
+    produce(&connect, 0..3);
+    eventually("the records are in files", || progress(&connect) == 3);
+    assert_eq!(store.files("topics/").len(), 3);
 }

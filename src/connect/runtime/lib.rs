@@ -18,6 +18,7 @@ mod limits;
 mod metrics;
 mod offsets;
 mod rest;
+mod s3_account;
 mod sandbox;
 mod secrets;
 mod state;

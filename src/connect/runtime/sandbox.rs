@@ -2,8 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
+use crate::s3_account;
 use crate::secrets::Providers;
-use klamm_config::{Config, ConfigError, List};
+use klamm_config::{BucketUrl, Config, ConfigError, List};
 use klamm_connect::{Access, AddressRules, Directories, Sandbox};
 
 /// The directory, within the data directory, in which the relative paths of connectors begin.
@@ -33,6 +34,7 @@ pub fn from_config(config: &Config) -> Result<(Sandbox, Providers), ConfigError>
     );
     let sandbox = Sandbox::new(allow(readable, &connect.write_directories, Access::Write))
         .listening_on(rules("connect.listen", &connect.listen)?)
+        .with_s3_account(s3_account::from_config(config)?)
         .dialing(rules("connect.hosts", &connect.hosts)?);
     let providers = Providers {
         files: Sandbox::new(allow(
@@ -66,7 +68,13 @@ fn check_harmless(config: &Config, home: &Path, directory: &Path) -> Result<(), 
     if data.starts_with(&resolved) || (resolved.starts_with(&data) && !resolved.starts_with(home)) {
         return exposes("node.data_dir");
     }
-    let tls = &config.tls;
+    let (tls, remote) = (&config.tls, &config.remote);
+    if let Ok(Some(BucketUrl::Directory(bucket))) = remote.bucket_url() {
+        let bucket = Directories::resolve(bucket);
+        if bucket.starts_with(&resolved) || resolved.starts_with(&bucket) {
+            return exposes("remote.url");
+        }
+    }
     let secrets = [
         ("cluster.secret_file", config.cluster.secret_file.as_ref()),
         (
@@ -74,6 +82,8 @@ fn check_harmless(config: &Config, home: &Path, directory: &Path) -> Result<(), 
             tls.key_file.as_ref().or(tls.certificate_file.as_ref()),
         ),
         ("tls.key_password_file", tls.key_password_file.as_ref()),
+        ("remote.backup_key_file", remote.backup_key_file.as_ref()),
+        ("remote.credentials_file", remote.credentials_file.as_ref()),
     ];
     let is_inside = |file: &PathBuf| Directories::resolve(file).starts_with(&resolved);
     let exposed = secrets

@@ -60,7 +60,7 @@ pub use data::{logical, Data, Decimal, Field, Schema, Struct, Text, Type, Value}
 pub use error::{Error, ErrorKind, Result};
 pub use record::{Header, Origin, Record, TopicPartition};
 pub use sandbox::{
-    Access, AddressRule, AddressRules, Directories, HttpClient, Place, Proxy, Sandbox,
+    Access, AddressRule, AddressRules, Directories, HttpClient, Place, Proxy, S3Account, Sandbox,
     RESPONSE_BYTES_MAX,
 };
 pub use sink::{Positions, Sink};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use klamm_config::{Cloud, CredentialSource, Remote};
-use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as S3Key};
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as S3Key, AwsCredentialProvider};
 use object_store::azure::MicrosoftAzureBuilder;
 use object_store::gcp::GoogleCloudStorageBuilder;
 use object_store::{ObjectStore, RetryConfig};
@@ -23,11 +23,7 @@ pub fn open(cloud: Cloud, name: &str, config: &Remote) -> Result<Arc<dyn ObjectS
         Transport::new(config)?,
         required("credentials", config.credentials)?,
     );
-    let retries = RetryConfig {
-        max_retries: RETRIES_MAX,
-        retry_timeout: Duration::from_millis(config.request_timeout_ms),
-        ..RetryConfig::default()
-    };
+    let retries = retries(config);
     match cloud {
         Cloud::S3 => shared(
             s3(source, config)?
@@ -50,6 +46,31 @@ pub fn open(cloud: Cloud, name: &str, config: &Remote) -> Result<Arc<dyn ObjectS
                 .with_retry(retries)
                 .build(),
         ),
+    }
+}
+
+/// The credentials of `[remote]`, for other buckets of the same store. It contacts nobody.
+pub fn s3_credentials(config: &Remote) -> Result<AwsCredentialProvider> {
+    let builder = s3(
+        config.credentials.ok_or("remote.credentials is missing")?,
+        config,
+    )?
+    .with_bucket_name("unused");
+    let store = builder
+        .with_http_connector(Transport::new(config)?)
+        .with_retry(retries(config))
+        .build();
+    Ok(store
+        .map_err(|error| error.to_string())?
+        .credentials()
+        .clone())
+}
+
+fn retries(config: &Remote) -> RetryConfig {
+    RetryConfig {
+        max_retries: RETRIES_MAX,
+        retry_timeout: Duration::from_millis(config.request_timeout_ms),
+        ..RetryConfig::default()
     }
 }
 

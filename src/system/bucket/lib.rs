@@ -18,6 +18,9 @@ use object_store::path::Path;
 use object_store::prefix::PrefixStore;
 use object_store::{GetOptions, ObjectStore, ObjectStoreExt};
 
+pub use clouds::s3_credentials;
+pub use object_store::aws::AwsCredentialProvider;
+
 /// The result of a request.
 pub type Result<T, E = BucketError> = std::result::Result<T, E>;
 
@@ -218,15 +221,19 @@ fn missing_or_unavailable<'a>(
     }
 }
 
-/// Keeps only the innermost cause. The others repeat the URL, whose query may have a token.
+/// The innermost cause. The others repeat the URL, whose query may have a token.
+pub fn cause(error: &object_store::Error) -> &dyn Error {
+    std::iter::successors(Some(error as &dyn Error), |&it| it.source())
+        .last()
+        .unwrap_or(error)
+}
+
 fn unavailable<'a>(
     action: &'a str,
     path: &'a str,
 ) -> impl FnOnce(object_store::Error) -> BucketError + 'a {
     move |error| {
-        let cause = std::iter::successors(Some(&error as &dyn Error), |&it| it.source())
-            .last()
-            .unwrap_or(&error);
+        let cause = cause(&error);
         BucketError::Unavailable(format!("can't {action} /{path} in the bucket: {cause}"))
     }
 }

@@ -12,7 +12,7 @@ use klamm_connect::{
     async_trait, ConfigError, Error, ErrorKind, HttpClient, Proxy, Result, Sandbox, Settings,
 };
 use md5::{Digest, Md5};
-use object_store::aws::{AwsAuthorizer, AwsCredential};
+use object_store::aws::{AwsAuthorizer, AwsCredentialProvider};
 use object_store::client::{
     self, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
 };
@@ -54,7 +54,7 @@ const CREDENTIAL_CODES: &[&str] = &[
 pub struct Transport {
     client: HttpClient,
     sends_digest: bool,
-    credential: Arc<AwsCredential>,
+    credentials: AwsCredentialProvider,
     region: String,
     /// Whether the store has accepted the credentials before.
     has_succeeded: Arc<AtomicBool>,
@@ -64,7 +64,7 @@ impl Transport {
     pub fn new(
         settings: &Settings,
         sandbox: &Sandbox,
-        credential: AwsCredential,
+        credentials: AwsCredentialProvider,
     ) -> Result<Transport, ConfigError> {
         let proxy = settings.get("s3.proxy.url").map(|url| {
             Proxy::new(
@@ -79,21 +79,26 @@ impl Transport {
         Ok(Transport {
             client: HttpClient::new(sandbox.clone(), Duration::MAX).with_proxy(proxy),
             sends_digest: settings.boolean("s3.send.digest"),
-            credential: Arc::new(credential),
+            credentials,
             region: settings.text("s3.region").into(),
             has_succeeded: Arc::default(),
         })
     }
 
     /// Signs the request again, since Amazon refuses this header unless it is signed.
-    fn with_digest(&self, request: Request<Bytes>) -> Result<Request<Bytes>> {
+    async fn with_digest(&self, request: Request<Bytes>) -> Result<Request<Bytes>> {
         let body = request.body().clone();
         let mut request: HttpRequest = request.map(Into::into);
         let digest = BASE64_STANDARD.encode(Md5::digest(&body));
         request
             .headers_mut()
             .insert("content-md5", digest.try_into().expect("base64 is ASCII"));
-        let authorizer = AwsAuthorizer::new(&self.credential, "s3", &self.region);
+        let credential = self
+            .credentials
+            .get_credential()
+            .await
+            .map_err(Error::retriable)?;
+        let authorizer = AwsAuthorizer::new(&credential, "s3", &self.region);
         authorizer
             .try_authorize(&mut request, None)
             .map_err(Error::fatal)?;
@@ -102,7 +107,7 @@ impl Transport {
 
     async fn send(&self, mut request: Request<Bytes>) -> Result<Response<Bytes>> {
         if self.sends_digest && request.method() == Method::PUT {
-            request = self.with_digest(request)?;
+            request = self.with_digest(request).await?;
         }
         let upload_seconds = request.body().len() / BYTES_PER_SECOND_MIN;
         let limit = TIMEOUT + Duration::from_secs(upload_seconds as u64);

@@ -4,6 +4,7 @@
 //! them. When the batch is complete, the partition's `Journal` commits all of its files at once, and publishes them.
 
 mod batch;
+mod credentials;
 mod format;
 mod http;
 mod journal;

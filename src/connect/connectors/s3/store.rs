@@ -8,13 +8,14 @@ use bytes::Bytes;
 use futures_util::TryStreamExt;
 use http::{HeaderMap, HeaderValue, Uri};
 use klamm_connect::{ConfigError, Error, Result, Sandbox, Settings, RESPONSE_BYTES_MAX};
-use object_store::aws::{AmazonS3Builder, AwsCredential};
+use object_store::aws::AmazonS3Builder;
 use object_store::path::Path;
 use object_store::{
     Attribute, BackoffConfig, ClientOptions, GetOptions, GetResult, ObjectStore, PutMode,
-    PutOptions, RetryConfig, StaticCredentialProvider, UpdateVersion,
+    PutOptions, RetryConfig, UpdateVersion,
 };
 
+use super::credentials::credentials;
 use super::http::Transport;
 
 /// The metadata `x-amz-meta-klamm-id`, which tells a file from another that has the same name.
@@ -44,22 +45,18 @@ impl Store {
     /// Contacts nobody. The credentials are always given to `object_store`, which would otherwise ask the cloud's
     /// metadata service.
     pub fn new(settings: &Settings, sandbox: &Sandbox) -> Result<Store, ConfigError> {
-        let credentials = StaticCredentialProvider::new(credentials(settings)?);
+        let (credentials, url) = credentials(settings, sandbox)?;
         let bucket = name(settings, "s3.bucket.name")?;
         let is_in_host = !settings.boolean("s3.path.style.access.enabled");
         let mut builder = AmazonS3Builder::new()
-            .with_credentials(Arc::new(credentials))
-            .with_http_connector(Transport::new(
-                settings,
-                sandbox,
-                self::credentials(settings)?,
-            )?)
+            .with_credentials(credentials.clone())
+            .with_http_connector(Transport::new(settings, sandbox, credentials)?)
             .with_client_options(client_options(settings))
             .with_retry(retries(settings))
             .with_bucket_name(bucket)
             .with_region(name(settings, "s3.region")?)
             .with_virtual_hosted_style_request(is_in_host);
-        if let Some(url) = settings.get("store.url") {
+        if let Some(url) = &url {
             builder = builder.with_endpoint(endpoint(url, is_in_host.then_some(bucket))?);
         }
         if let Some(algorithm) = settings.get("s3.ssea.name") {
@@ -174,32 +171,8 @@ fn lacks_versions() -> Error {
     Error::fatal("the store's answer has no ETag; see store.url")
 }
 
-fn credentials(settings: &Settings) -> Result<AwsCredential, ConfigError> {
-    // As in Java, the access key takes precedence over these.
-    let is_of_sdk = |class: &str| {
-        ["com.amazonaws.auth.", "software.amazon.awssdk.auth."]
-            .iter()
-            .any(|it| class.starts_with(it))
-    };
-    if !settings
-        .get("s3.credentials.provider.class")
-        .is_none_or(is_of_sdk)
-    {
-        return Err(ConfigError::new(
-            "s3.credentials.provider.class",
-            "providers aren't supported; set aws.access.key.id and aws.secret.access.key, \
-             which can refer to ${file:…} or ${env:…}",
-        ));
-    }
-    Ok(AwsCredential {
-        key_id: header_text(settings, "aws.access.key.id")?.unwrap_or_default(),
-        secret_key: settings.text("aws.secret.access.key").trim().to_owned(),
-        token: header_text(settings, "aws.session.token")?,
-    })
-}
-
 /// A value that becomes part of a header.
-fn header_text(settings: &Settings, key: &str) -> Result<Option<String>, ConfigError> {
+pub(super) fn header_text(settings: &Settings, key: &str) -> Result<Option<String>, ConfigError> {
     let text = settings.text(key).trim();
     match text.bytes().all(|byte| byte.is_ascii_graphic()) {
         true => Ok((!text.is_empty()).then(|| text.to_owned())),

@@ -42,7 +42,7 @@ pub fn client(
     environment: &Environment,
 ) -> Result<RegistryClient, ConfigError> {
     let connection = match (settings.list(URL).next(), &environment.registry) {
-        (Some(_), _) => Connection::Remote(Remote::new(settings, &environment.sandbox)?),
+        (Some(_), _) => Connection::Remote(Remote::new(settings, &environment.sandbox)?.into()),
         (None, Some(registry)) => Connection::Local(registry.clone()),
         (None, None) => {
             let message = "this key is required, since the node has no schema registry";
@@ -67,7 +67,7 @@ pub fn failure(error: SerdesError) -> Error {
 
 enum Connection {
     Local(Arc<dyn LocalRegistry>),
-    Remote(Remote),
+    Remote(Box<Remote>),
 }
 
 impl Transport for Connection {

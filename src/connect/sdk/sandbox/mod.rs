@@ -3,6 +3,7 @@
 //! A connector runs in the broker's process, on behalf of a user who may have no account on the machine. So it never
 //! uses `std::fs` or opens a socket itself.
 
+mod account;
 mod addresses;
 mod directories;
 mod http;
@@ -23,6 +24,7 @@ use crate::{Error, Result};
 use klamm_transport::{Resolver, TlsFile};
 
 pub use self::http::{HttpClient, RESPONSE_BYTES_MAX};
+pub use account::S3Account;
 pub use addresses::{AddressRule, AddressRules};
 pub use directories::{Access, Directories, Place};
 pub use proxy::Proxy;
@@ -36,6 +38,7 @@ pub struct Sandbox {
     directories: Arc<Directories>,
     listen: Arc<AddressRules>,
     dial: Arc<AddressRules>,
+    s3_account: Option<Arc<dyn S3Account>>,
     connect_timeout: Duration,
 }
 
@@ -46,6 +49,7 @@ impl Sandbox {
             directories: Arc::new(directories),
             listen: Arc::new(AddressRules::loopback()),
             dial: Arc::new(AddressRules::any()),
+            s3_account: None,
             connect_timeout: CONNECT_TIMEOUT,
         }
     }
@@ -72,6 +76,17 @@ impl Sandbox {
             connect_timeout,
             ..self
         }
+    }
+
+    /// Lends the node's credentials to connectors.
+    pub fn with_s3_account(self, s3_account: Option<Arc<dyn S3Account>>) -> Sandbox {
+        Sandbox { s3_account, ..self }
+    }
+
+    /// The node's credentials, if it allows them for this bucket.
+    pub fn s3_account(&self, bucket: &str) -> Result<Arc<dyn S3Account>> {
+        let allowed = self.s3_account.clone().filter(|it| it.allows(bucket));
+        allowed.ok_or_else(|| Error::fatal(format!("the node's credentials aren't allowed for {bucket}; see connect.s3_buckets in the node's config")))
     }
 
     /// Finds a file or directory, which needn't exist, in the allowed directories.

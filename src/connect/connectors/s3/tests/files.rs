@@ -278,16 +278,6 @@ async fn tombstones_keys_and_headers() {
     );
 }
 
-#[test]
-fn credentials_have_no_default() {
-    let config = config(&format!(
-        "s3.bucket.name=archive format.class={JSON} flush.size=1"
-    ));
-    let errors = SINK.plugin.settings(&config).unwrap_err();
-    let keys: Vec<_> = errors.iter().map(|error| &error.key).collect();
-    assert_eq!(keys, ["aws.access.key.id", "aws.secret.access.key"]);
-}
-
 #[tokio::test]
 async fn a_wrong_config_names_its_key() {
     let by_time = format!("partitioner.class={BY_TIME} partition.duration.ms=1");
@@ -297,6 +287,9 @@ async fn a_wrong_config_names_its_key() {
             "s3.credentials.provider.class",
         ),
         ("aws.access.key.id=ä\u{1}", "aws.access.key.id"),
+        ("aws.access.key.id=", "aws.access.key.id"),
+        ("aws.secret.access.key=", "aws.secret.access.key"),
+        ("klamm.credentials=node", "klamm.credentials"),
         ("s3.bucket.name=a/b", "s3.bucket.name"),
         ("s3.region=x/y", "s3.region"),
         ("store.url=127.0.0.1:9000", "store.url"),
