@@ -97,7 +97,7 @@ test("every node applies the caller's ACLs, and the audit names the caller", asy
   }
   const acl = { principal: 'User:ana', allows: true, operation: 'all', resource_type: 'topic', resource_name: '*', is_prefix: false, host: '*' };
   for (const [path, body] of [
-    ['/topic?name=hidden'], ['/topic?name=missing'], ['/history?seconds=60'], ['/history?seconds=60&topic=hidden'],
+    ['/topic?name=hidden'], ['/bucket?topic=hidden'], ['/topic?name=missing'], ['/history?seconds=60'], ['/history?seconds=60&topic=hidden'],
     ['/record?topic=hidden&partition=0&offset=0'], ['/group?name=hidden-group'], ['/group/history?name=hidden-group&seconds=60'],
     ['/actors'], ['/traces'], ['/users'], ['/acls'], ['/denials'], ['/quotas'], ['/connectors'],
     ['/records/search', { topic: 'hidden' }], ['/records/export', { topic: 'hidden' }],

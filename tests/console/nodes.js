@@ -74,7 +74,7 @@ class Node {
 
   async start() {
     const variables = Object.entries(this.settings).map(([key, value]) => [`KLAMM__${key.toUpperCase().replaceAll('.', '__')}`, String(value)]);
-    this.process = spawn(BINARY, ['server', ...this.serverArguments], { env: Object.fromEntries(variables), stdio: ['ignore', 'ignore', 'pipe'] });
+    this.process = spawn(BINARY, ['server', ...this.serverArguments], { env: Object.fromEntries(variables), cwd: this.directory, stdio: ['ignore', 'ignore', 'pipe'] });
     this.log = '';
     this.process.stderr.on('data', (text) => (this.log += text));
     const isRunning = () => this.process.exitCode === null;
@@ -145,6 +145,15 @@ export async function startCluster(t, settings = {}) {
   nodes.forEach((it) => (it.settings['cluster.nodes'] = members));
   await Promise.all(nodes.map((it) => it.start()));
   return nodes;
+}
+
+/** It makes backups in the directory `bucket`. */
+export async function startNodeWithBucket(t) {
+  const node = await Node.create(t, { 'remote.url': 'bucket', 'remote.backup_key_file': 'key', 'log.retention_check_interval_ms': 100 });
+  await node.run('echo the-backup-key-of-this-test-cluster >key; chmod 600 key');
+  await node.start();
+  await node.run('klamm backup now');
+  return node;
 }
 
 /** As `klamm security init` sets it up. Its commands run as the administrator. */

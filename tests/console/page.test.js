@@ -7,7 +7,7 @@ import http from 'node:http';
 import { test } from 'node:test';
 
 import { assertAccessible, follow, openConsole, press, see, submit } from './browser.js';
-import { eventually, startCluster, startNode, startSecureNode } from './nodes.js';
+import { eventually, startCluster, startNode, startNodeWithBucket, startSecureNode } from './nodes.js';
 
 const MAX = '9223372036854775807';
 const schema = (fields) => JSON.stringify({ type: 'record', name: 'Order', fields: [{ name: 'id', type: 'long' }, ...fields] });
@@ -348,6 +348,49 @@ test('actors show their failures and requests, and the page outlives killed node
   await see(page, /As of \d+ s ago/);
   await nodes[0].start();
   await eventually(async () => assert.equal(await page.locator('.outage, .stale').count(), 0));
+});
+
+test("the bucket's sizes, backlog and problems are shown, and its records can be searched", async (t) => {
+  const node = await startNodeWithBucket(t);
+  // Each is read in only one way, so that its records aren't cached yet.
+  const topics = ['searched', 'lagging', 'lost'];
+  await node.run(`for topic in ${topics.join(' ')}; do
+      klamm topic create $topic -p 1 -c remote.storage.enable=true -c segment.bytes=1MiB -c local.retention.bytes=1
+      seq -f "order-%g:$(printf %01024d 0)" 2048 | klamm produce $topic -K :
+    done
+    klamm backup now`);
+  for (const topic of topics) {
+    await eventually(async () => assert.ok((await node.json(`klamm topic describe ${topic}`)).remote[0].local_start > 100));
+  }
+  await node.api('/group/reset', { name: 'g', topic: 'lagging', to: '48' });
+  const { lag, behind_seconds: behind } = await node.api('/group?name=g');
+  assert.deepEqual([lag, behind > 0], ['2000', true]);
+
+  await node.run('klamm topic alter searched -c remote.log.copy.disable=true -c local.retention.bytes=-2; echo new | klamm produce searched');
+  const page = await openConsole(t, node, 'topic?name=searched');
+  const figure = (label) => page.locator('.panel .figures div', { hasText: label });
+  await see(figure('Remote'), /^2\.\d MiB/);
+  await see(figure('Uploads'), /s behind/);
+  await see(figure('Backlog'), /^[1-9]/);
+  await page.getByLabel('Filter').fill('key=order-42');
+  await page.keyboard.press('Enter');
+  await see(page, 'Searched 2,049 records');
+  await see(page.getByRole('table'), 'order-42');
+
+  await node.run('klamm topic alter searched -c remote.log.copy.disable=false; klamm backup now');
+  await follow(page, 'Overview');
+  await see(figure('Remote'), /^6\.\d MiB/);
+  await see(figure('Uploads'), 'Up to date');
+  await see(figure('Backup of settings'), /s ago/);
+  await see(page, 'Healthy');
+
+  await node.run(`rm bucket/*/${(await node.json('klamm topic describe lost')).id}/0/*.data`);
+  const { is_complete: isComplete, notes } = await node.api('/records/search', { topic: 'lost', until: '10' });
+  assert.deepEqual([isComplete, /KAFKA_STORAGE_ERROR/.test(notes[0])], [false, true]);
+  await page.reload();
+  await see(page.locator('.callout'), /^lost-0: .*\.data is missing from the bucket/);
+  assert.equal(await page.getByText('Healthy').count(), 0);
+  await assertAccessible(page);
 });
 
 test('each page opens by its address, fits a phone, and is accessible in both themes', async (t) => {

@@ -39,6 +39,7 @@ const FILES: &[(&str, &str)] = files![
     "pages/acls.js",
     "pages/actor_tree.js",
     "pages/actors.js",
+    "pages/bucket.js",
     "pages/connectors.js",
     "pages/group.js",
     "pages/groups.js",

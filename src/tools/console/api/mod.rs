@@ -4,6 +4,7 @@
 
 mod access;
 mod actors;
+mod bucket;
 mod cluster;
 mod connectors;
 mod groups;
@@ -28,6 +29,7 @@ pub fn endpoints() -> Vec<Endpoint> {
         Endpoint::new(Read, "/session", "The caller, and its rights on the cluster.", session::describe),
         Endpoint::new(Read, "/cluster", "Problems, nodes, the quorum, and where partitions are.", cluster::describe),
         Endpoint::new(Change, "/cluster/elect", "Elects the preferred leaders of all partitions.", cluster::elect),
+        Endpoint::new(Read, "/bucket", "What the cluster or a topic has in the bucket, and what is yet to be uploaded.", bucket::describe),
         Endpoint::new(Read, "/history", "The traffic of the cluster or a topic in the last hour, and events.", history::of_traffic),
         Endpoint::new(Read, "/topics", "A page of the topics.", topics::list),
         Endpoint::new(Read, "/topic", "A topic's partitions and settings.", topics::describe),

@@ -8,6 +8,7 @@ import { clock, counted, duration, integer, rate, sizeRate, UNKNOWN } from '../f
 import { link } from '../location.js';
 import { table } from '../table.js';
 import { action, command, empty, heading, loaded, missingNodes, panel, rangeSeconds, rangeSwitch, sentence, session, status } from '../widgets.js';
+import { bucketPanel, bucketProblems, watchBucket } from './bucket.js';
 import { createTopicButton } from './topics.js';
 
 const EVENTS_SHOWN = 8;
@@ -16,12 +17,15 @@ const EVENTS_SHOWN = 8;
 export function overviewPage() {
   const cluster = watch('/cluster', undefined, 1000);
   const history = session().rights.includes('describe') ? watch('/history', { seconds: rangeSeconds() }) : null;
+  const bucket = watchBucket();
   const content = [
     heading('Overview', null, history && rangeSwitch()),
     loaded(cluster, (it) => [
-      health(it),
+      (it.problems.length > 0 || !bucket?.data?.problem_count) && health(it),
+      bucketProblems(bucket),
       history && loaded(history, (data) => trafficCharts(data, true)),
       nodes(it),
+      bucketPanel(bucket),
       h('div.columns', null, placements(it), history?.data && events(history.data.events)),
     ]),
   ];

@@ -7,6 +7,7 @@ import { counted, integer, rate, size, sizeRate, UNKNOWN, withUnit } from '../fo
 import { count, go, link, parameter } from '../location.js';
 import { listing, pager, table } from '../table.js';
 import { action, command, empty, figures, heading, loaded, missingNodes, rangeSeconds, rangeSwitch, status, tabs } from '../widgets.js';
+import { bucketPanel, bucketProblems, watchBucket } from './bucket.js';
 import { groupTable } from './groups.js';
 import { trafficCharts } from './overview.js';
 import { produceButton, recordDrawer } from './record.js';
@@ -27,9 +28,12 @@ export function topicPage() {
   const name = parameter('name');
   const [tab, , view] = TABS.find(([it]) => it === parameter('tab')) ?? TABS[0];
   const topic = watch('/topic', { name, offset: tab === 'partitions' ? count('offset') : 0 });
+  const bucket = watchBucket(name);
   const content = loaded(topic, (it) => [
-    heading(name, topicState(it.summary), [produceButton(it), deleteButton(it)]),
+    heading(name, topicState(it.summary), [produceButton(it), deleteButton(it, bucket)]),
     summary(it.summary),
+    bucketProblems(bucket),
+    bucketPanel(bucket),
     tabs('tab', TABS.map(([value, label]) => [value, label]), (value) => link('topic', { name, tab: value })),
     view(it),
   ]);
@@ -48,12 +52,13 @@ function summary(topic) {
   ]);
 }
 
-/** @param {Schemas['TopicDetails']} topic */
-function deleteButton({ summary: { name }, rights }) {
+/** @param {Schemas['TopicDetails']} topic @param {Watched<Schemas['Bucket']> | null} bucket */
+function deleteButton({ summary: { name }, rights }, bucket) {
+  const undoing = bucket ? 'Only the uploaded ones can be restored, and only for a while.' : 'It can’t be undone.';
   const remove = () => openChange({
     title: `Delete ${name}`,
     path: '/topic/delete',
-    warning: 'This deletes the topic and all its records. It can’t be undone.',
+    warning: `This deletes the topic and all its records. ${undoing}`,
     input: () => ({ name }),
     confirm: name,
     submit: 'Delete',
