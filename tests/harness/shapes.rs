@@ -10,6 +10,7 @@ use klamm_client::{
     StartAt, Transaction,
 };
 use klamm_model::{Isolation, Offset, Timestamp};
+use klamm_protocol::list_offsets::EARLIEST_LOCAL_TIMESTAMP;
 use klamm_record::Codec;
 
 use crate::rng::Rng;
@@ -22,6 +23,11 @@ const COMPACTED: [(&str, &str); 5] = [
     ("delete.retention.ms", "0"),
     ("min.cleanable.dirty.ratio", "0"),
     ("segment.bytes", "1048576"),
+    ("segment.ms", "5000"),
+];
+const TIERED: [(&str, &str); 3] = [
+    ("remote.storage.enable", "true"),
+    ("local.retention.ms", "1"),
     ("segment.ms", "5000"),
 ];
 
@@ -59,7 +65,14 @@ pub async fn write_all(client: &Client) -> Vec<Shape> {
         (transactions(client, "compacted-transactions", &COMPACTED).await)
             .compact()
             .await,
-        trimmed(client).await,
+        trim(
+            client,
+            several_producers(client, "trimmed", &[])
+                .await
+                .finish()
+                .await,
+        )
+        .await,
         several_producers(client, "several-producers", &[])
             .await
             .finish()
@@ -67,6 +80,18 @@ pub async fn write_all(client: &Client) -> Vec<Shape> {
         (several_producers(client, "recompressed", &[("compression.type", "gzip")]).await)
             .finish()
             .await,
+    ]
+}
+
+/// The shapes that aren't compacted, combined into two logs of which the broker keeps only the last record. It needs a
+/// `remote.url` and a short `log.retention_check_interval_ms`.
+pub async fn write_tiered(client: &Client) -> Vec<Shape> {
+    let recompressed = [&TIERED[..], &[("compression.type", "gzip")]].concat();
+    let transactions = transactions(client, "tiered-transactions", &recompressed).await;
+    let producers = several_producers(client, "tiered-trimmed", &TIERED).await;
+    vec![
+        transactions.tier().await,
+        trim(client, producers.tier().await).await,
     ]
 }
 
@@ -141,12 +166,8 @@ async fn transactions(client: &Client, topic: &'static str, configs: &[(&str, &s
     writer
 }
 
-/// The log starts within a batch.
-async fn trimmed(client: &Client) -> Shape {
-    let mut shape = several_producers(client, "trimmed", &[])
-        .await
-        .finish()
-        .await;
+/// Makes the log start within a batch.
+async fn trim(client: &Client, mut shape: Shape) -> Shape {
     let start = Offset(55);
     (client.admin().delete_records(shape.topic, 0, start).await).unwrap();
     shape.records = shape.records.split_off(&start);
@@ -241,6 +262,24 @@ impl Writer {
     async fn finish(mut self) -> Shape {
         self.append_last().await;
         self.shape
+    }
+
+    /// Appends a record that is too new for local retention, and waits until all others are only in the bucket.
+    async fn tier(mut self) -> Shape {
+        self.ahead_ms = 30 * 60_000;
+        self.append_last().await;
+        let (admin, topic, begun) = (self.client.admin(), self.shape.topic, Instant::now());
+        loop {
+            let start = admin
+                .list_offset(topic, 0, EARLIEST_LOCAL_TIMESTAMP)
+                .await
+                .unwrap();
+            if self.shape.records.keys().last() == Some(&start) {
+                return self.shape;
+            }
+            assert!(begun.elapsed() < WAIT_MAX, "{topic} is local from {start}");
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
     }
 
     /// Starts new segments until only the last value of each key is left.

@@ -4,13 +4,15 @@
 use std::path::Path;
 
 use klamm_client::Client;
+use klamm_harness::shapes::{write_all, write_tiered};
 use klamm_model::Isolation::{ReadCommitted, ReadUncommitted};
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() {
     let args: Vec<String> = std::env::args().collect();
     let client = Client::connect(args[1].as_str()).await.unwrap();
-    for shape in klamm_harness::shapes::write_all(&client).await {
+    let (local, tiered) = tokio::join!(write_all(&client), write_tiered(&client));
+    for shape in local.into_iter().chain(tiered) {
         for (isolation, name) in [
             (ReadCommitted, "committed"),
             (ReadUncommitted, "uncommitted"),

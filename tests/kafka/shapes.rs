@@ -5,7 +5,7 @@ use klamm::model::Isolation::{self, ReadCommitted, ReadUncommitted};
 use klamm::protocol::fetch;
 use klamm_harness::batches::split;
 use klamm_harness::requests::{fetch_request, only_partition};
-use klamm_harness::shapes::{write_all, Shape};
+use klamm_harness::shapes::{write_all, write_tiered, Shape};
 use klamm_harness::wire::Wire;
 use klamm_harness::Node;
 
@@ -51,6 +51,9 @@ fn each_response_has_records_and_no_empty_batch(wire: &mut Wire, shape: &Shape) 
     let last = wire.fetch(shape.topic, 0, i64::MAX);
     for from in last.log_start_offset.0..last.high_watermark.0 {
         let mut request = fetch_request(shape.topic, 0, from);
+        if shape.topic.starts_with("tiered") {
+            (request.min_bytes, request.max_wait_ms) = (1, 30_000);
+        }
         match from % 3 {
             0 => request.max_bytes = 1,
             1 => request.topics[0].partitions[0].partition_max_bytes = 1,
@@ -73,9 +76,15 @@ async fn every_shape_of_log_is_read() {
             "reads every shape of log that has no transactions",
         ),
     ];
-    let broker = Node::start_with(&[("KLAMM__LOG__CLEANER_BACKOFF_MS", "100")]);
+    let broker = Node::start_with(&[
+        ("KLAMM__LOG__CLEANER_BACKOFF_MS", "100"),
+        ("KLAMM__LOG__RETENTION_CHECK_INTERVAL_MS", "200"),
+        ("KLAMM__REMOTE__URL", "bucket"),
+    ]);
     let mut wire = Wire::kafka(broker.kafka.parse().unwrap()).unwrap();
-    for shape in write_all(&klamm(&broker).await).await {
+    let client = klamm(&broker).await;
+    let (local, tiered) = tokio::join!(write_all(&client), write_tiered(&client));
+    for shape in local.into_iter().chain(tiered) {
         each_response_has_records_and_no_empty_batch(&mut wire, &shape);
         rdkafka_reads(&broker, &shape, ReadCommitted);
         rdkafka_reads(&broker, &shape, ReadUncommitted);

@@ -179,7 +179,8 @@ metrics=$!
 transactions=$!
 (beside security check_security) &
 security=$!
-(KLAMM__LOG__CLEANER_BACKOFF_MS=100 KLAMM__GROUPS__INITIAL_REBALANCE_DELAY_MS=0 beside shapes check_shapes) &
+(KLAMM__LOG__CLEANER_BACKOFF_MS=100 KLAMM__GROUPS__INITIAL_REBALANCE_DELAY_MS=0 \
+    KLAMM__REMOTE__URL=$work/bucket KLAMM__LOG__RETENTION_CHECK_INTERVAL_MS=200 beside shapes check_shapes) &
 shapes=$!
 ended=0
 wait $tools || ended=1
