@@ -9,7 +9,7 @@ use futures_util::{stream, StreamExt, TryStreamExt};
 use klamm_bucket::{Bucket, BucketError, Result};
 use klamm_config::Remote;
 use klamm_engine::metadata::MetadataImage;
-use klamm_engine::tier::{DataObject, KeyId, Manifest, ObjectKind, ObjectName};
+use klamm_engine::tier::{Claim, DataObject, KeyId, Manifest, ObjectKind, ObjectName};
 use klamm_model::{ClusterId, LeaderEpoch, PartitionId, TopicId};
 use serde::de::DeserializeOwned;
 use serde::Serialize;
@@ -77,6 +77,7 @@ impl Archive {
 
     /// Writes a new marker, and returns its number.
     pub async fn write_marker(&self, cluster: &ClusterId) -> Result<u64> {
+        self.bucket.create_private(&cluster.0).await?;
         let (marker, text) = (
             random(),
             "The brokers of this Klamm cluster recognise their bucket by this object.\n",
@@ -87,12 +88,29 @@ impl Archive {
         Ok(marker)
     }
 
-    /// Fails unless the marker is there.
-    pub async fn find_marker(&self, cluster: &ClusterId, marker: u64) -> Result<()> {
+    /// The claims in a cluster's folder. It fails unless the marker is there.
+    pub async fn claims(&self, cluster: &ClusterId, marker: u64) -> Result<Vec<Claim>> {
+        let (listed, marker) = (self.bucket.list(&cluster.0).await?, marker_name(marker));
+        match listed.iter().any(|it| it.0 == marker) {
+            true => Ok(listed.iter().filter_map(|it| Claim::parse(&it.0)).collect()),
+            false => Err(BucketError::Missing(format!("{cluster}/{marker}"))),
+        }
+    }
+
+    /// Writes a claim, and then deletes the broker's earlier ones.
+    pub async fn replace_claims(
+        &self,
+        cluster: &ClusterId,
+        listed: &[Claim],
+        new: Claim,
+    ) -> Result<()> {
         self.bucket
-            .get(&format!("{cluster}/{}", marker_name(marker)), None)
+            .put(&format!("{cluster}/{new}"), "\n".into())
+            .await?;
+        let earlier = listed.iter().filter(|it| it.broker == new.broker);
+        self.bucket
+            .delete(&cluster.0, earlier.map(Claim::to_string).collect())
             .await
-            .map(drop)
     }
 
     /// Deletes a marker that the cluster hasn't accepted.
@@ -171,6 +189,12 @@ impl Folder {
             self.archive.bucket.delete(&self.path, names).await?;
         }
         Ok(kept)
+    }
+
+    /// Deletes objects that no manifest has.
+    pub async fn delete(&self, objects: &[DataObject]) -> Result<()> {
+        let names = objects.iter().map(|it| it.name.to_string()).collect();
+        self.archive.bucket.delete(&self.path, names).await
     }
 
     /// Reads a manifest with all its pages.

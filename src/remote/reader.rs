@@ -128,13 +128,17 @@ impl RemotePartition<'_> {
     /// The chunk with this offset, for a reader that takes at most `bytes_max` of it. If that is all the rest, the next
     /// chunks are downloaded too.
     pub async fn read(&self, offset: Offset, bytes_max: usize) -> Result<Excerpt> {
+        self.finish_chunk_before(offset);
         let (excerpt, position) = self.excerpt(offset).await?;
         let first = BatchHeader::each_in(&excerpt.batches)
             .find(|(header, _)| header.next_offset() > offset);
         if first.is_none_or(|(_, place)| {
             place.end.max(place.start.saturating_add(bytes_max)) >= excerpt.batches.len()
         }) {
-            self.reader.chunks.finish(&(excerpt.path.clone(), position));
+            // A fetch may plan its read several times, and only its next one shows that it has got the records.
+            if bytes_max == usize::MAX {
+                self.reader.chunks.finish(&(excerpt.path.clone(), position));
+            }
             self.read_ahead(excerpt.offsets.end);
         }
         Ok(excerpt)
@@ -200,6 +204,20 @@ impl RemotePartition<'_> {
             path: self.folder_of(object).path_of(object.name),
         };
         Ok((excerpt, chunk.bytes.start))
+    }
+
+    fn finish_chunk_before(&self, offset: Offset) -> Option<()> {
+        let object = self.manifest.objects_from(offset + -1).first()?;
+        let index = self.index(object).now_or_never()?.ok()?;
+        let chunk = index
+            .chunks_in(offset + -1..offset)
+            .iter()
+            .find(|it| it.offsets.end == offset)?;
+        self.reader.chunks.finish(&(
+            self.folder_of(object).path_of(object.name),
+            chunk.bytes.start,
+        ));
+        Some(())
     }
 
     /// Starts downloads without waiting for them.

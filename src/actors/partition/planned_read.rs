@@ -39,6 +39,7 @@ pub struct PlannedRead {
     corruption: CorruptionReporter,
     /// The partition's gauges, if a client reads.
     counted: Option<Arc<PartitionGauges>>,
+    is_download: bool,
 }
 
 impl PlannedRead {
@@ -48,18 +49,27 @@ impl PlannedRead {
             measured: OnceLock::new(),
             corruption: corruption.clone(),
             counted: None,
+            is_download: false,
         }
     }
 
     /// Damage in the bucket says nothing about the local log, so it isn't reported.
     pub(crate) fn of_download(plan: ReadPlan) -> Self {
-        PlannedRead::new(plan, &CorruptionReporter::new(drop))
+        PlannedRead {
+            is_download: true,
+            ..PlannedRead::new(plan, &CorruptionReporter::new(drop))
+        }
     }
 
     /// Counts what is read as sent to a client.
     pub(crate) fn for_client(mut self, gauges: &Arc<PartitionGauges>) -> Self {
         self.counted = Some(gauges.clone());
         self
+    }
+
+    /// Whether its batches come from the bucket.
+    pub fn is_download(&self) -> bool {
+        self.is_download
     }
 
     /// Whether there is nothing to read.

@@ -78,10 +78,12 @@ impl ReadWatch {
         Some(view.reply(Ok(ReadFrom::Nowhere)))
     }
 
-    /// Answers a read below the start of the local log.
-    pub(super) fn read_before_start(&self, read: &Read) -> Option<ReadReply> {
-        let view = self.state().view.filter(|it| read.offset < it.log_start)?;
+    /// Answers a read below the start of the local log, and lets its reader wait. Dropping that would wake it at once.
+    pub(super) fn read_before_start(&self, read: &mut Read) -> Option<ReadReply> {
+        let mut state = self.state();
+        let view = state.view.filter(|it| read.offset < it.log_start)?;
         check_epoch(read.current_leader_epoch, view.epoch).ok()?;
+        state.add_reader_of(read);
         Some(view.reply(Err(ErrorCode::OffsetOutOfRange.into())))
     }
 

@@ -54,6 +54,8 @@ pub struct PartitionGauges {
     last_stable: AtomicI64,
     size_bytes: AtomicU64,
     sealed_end: AtomicI64,
+    /// Local retention would delete the records below this offset, if they were uploaded.
+    expired_to: AtomicI64,
     /// An offset, and how many bytes followed it when retention last ran.
     backlog: Mutex<(Offset, u64)>,
     /// Whether writes are refused, because uploads fail and the disk is nearly full.
@@ -184,7 +186,11 @@ impl PartitionGauges {
         LocalLog {
             start: self.log_start(),
             stable_end: Offset(self.last_stable.load(Relaxed)).min(self.synced()),
-            sealed_end: Offset(self.sealed_end.load(Relaxed)),
+            sealed_end: Offset(
+                self.sealed_end
+                    .load(Relaxed)
+                    .max(self.expired_to.load(Relaxed)),
+            ),
             end: self.log_end(),
             bytes: self.size_bytes(),
             backlog_bytes: if measured_from == uploaded_to {
@@ -193,6 +199,10 @@ impl PartitionGauges {
                 0
             },
         }
+    }
+
+    pub(super) fn set_expired_to(&self, offset: Offset) {
+        self.expired_to.store(offset.0, Relaxed);
     }
 
     pub(super) fn set_backlog(&self, from: Offset, bytes: u64) {

@@ -28,6 +28,10 @@ impl Tiers {
             due.extend(self.due_for_scrub(previous, scrubbed_at));
             let earlier = self.image();
             sleep(Duration::from_millis(self.node.config.garbage_delay_ms)).await;
+            while !due.is_empty() && self.check_bucket().await.is_err() {
+                self.is_ready.send_replace(false);
+                self.ready().await;
+            }
             let sources = BTreeSet::from_iter(self.image().restore_sources());
             let visit = async |id: PartitionId| {
                 self.ready().await;
@@ -35,8 +39,7 @@ impl Tiers {
                 let collected = self
                     .collect(id, earlier.remote().log(id), is_borrowed)
                     .await;
-                self.problems
-                    .report(Activity::Scrub, Some((id, &earlier)), &collected);
+                self.report(Activity::Scrub, Some(id), &collected);
                 if collected.is_err() || is_borrowed {
                     lock(&self.changed).insert(id);
                 }
@@ -84,28 +87,19 @@ impl Tiers {
         }
         // Another leader may have collected by a later pointer.
         let image = self.image();
-        let (current, Some(partition)) = (image.remote().log(id), image.partition(id)) else {
+        if image.partition(id).is_none() {
             return Ok(());
-        };
+        }
+        let current = image.remote().log(id);
         let checked = self.sweep(id, current, false).await;
         let is_copy = current
             .manifest
             .as_ref()
             .is_some_and(|it| it.purpose == Purpose::Backup && it.origins.is_empty());
-        let has_all = self
-            .node
-            .partitions
-            .current()
-            .by_id(&id)
-            .is_some_and(|it| it.gauges().high_watermark() >= current.end());
-        if is_damage(&checked) && is_copy && has_all {
-            // Without a manifest, the leader backs up its whole log again.
-            let (epoch, sequence) = (partition.leader_epoch, current.sequence + 1);
-            self.commit(RemoteCommand::Commit {
-                partition: id,
-                epoch,
-                sequence,
-                manifest: None,
+        if is_damage(&checked) && is_copy && !current.is_suspect {
+            // The leader then backs up its whole log again.
+            self.commit(RemoteCommand::Suspect {
+                partition: Some(id),
             })
             .await?;
         }
@@ -118,6 +112,7 @@ impl Tiers {
             Some(it) => Some(reader.open(cluster, id, it.name).await?),
             None => None,
         };
+        let may_delete = may_delete && !self.image().remote().log(id).is_suspect;
         let needed: HashSet<_> = partition
             .iter()
             .flat_map(|it| it.manifest.names())

@@ -1,7 +1,7 @@
 //! Appends a backup's records to the leader's log, at their offsets.
 //!
 //! They are appended as copies, like those of a mirror: without producers, whose ids mean something else in another cluster.
-//! Aborted records and markers become gaps, so no transaction is left open.
+//! Aborted records and markers become gaps, except for the markers of transactions that began in the log.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -10,45 +10,77 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 
 use super::job::{Job, Outcome};
-use super::Result;
+use super::{Result, TierError};
 use crate::partition::{
-    AppendItem, AppendKey, AppendReplies, AppendResult, AppendTicket, SurveyLog,
+    AppendItem, AppendKey, AppendReplies, AppendResult, AppendTicket, RestoreMarker, SurveyLog,
 };
 use klamm_engine::group::restored_offset;
 use klamm_engine::replica::Acks;
-use klamm_model::{Offset, Uptime, CONNECT_TOPIC, OFFSETS_TOPIC};
+use klamm_model::{Marker, Offset, ProducerIdentity, Uptime, CONNECT_TOPIC, OFFSETS_TOPIC};
 use klamm_record::{Batch, RecordError};
-use klamm_remote::{Excerpt, RECORDS_BYTES_MAX};
+use klamm_remote::{BucketError, Excerpt, RECORDS_BYTES_MAX};
+use klamm_storage::log::ActiveProducer;
 
 /// After this many, a partition lets the others have their turns.
 const CHUNKS_PER_TURN: usize = 128;
 const APPEND_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl Job<'_> {
+    /// After an unclean election, a broken backup is given up, so that the partition is as available as it would be without one.
     pub async fn download(&self) -> Result<Outcome> {
-        let mut next = self
-            .replica
-            .survey(SurveyLog {
-                epoch: self.epoch,
-                copy_lag: None,
-            })
-            .await?
-            .log
-            .end;
+        let is_own = self.remote.manifest.iter().all(|it| it.origins.is_empty());
+        match self.append_backup().await {
+            Err(TierError::Bucket(
+                error @ (BucketError::Missing(_) | BucketError::Damaged(..)),
+            )) if is_own => {
+                let discarded = self.discard().await?;
+                let (name, end) = (self.replica.status().name(), self.local().end);
+                log::error!("partition {name}: the records from offset {end} on are lost, since the leader lacks them and {error}");
+                Ok(discarded)
+            }
+            outcome => outcome,
+        }
+    }
+
+    async fn append_backup(&self) -> Result<Outcome> {
+        let epoch = self.epoch;
+        let survey = self.replica.survey(SurveyLog {
+            epoch,
+            copy_lag: None,
+        });
+        let mut next = survey.await?.log.end;
         let Some(backup) = self.committed().await? else {
             return Ok(Outcome::Finished);
         };
+        let mut open = self.replica.producers().await?;
+        open.retain(|it| it.open_from.is_some());
         for _ in 0..CHUNKS_PER_TURN {
             if !(backup.manifest.start..backup.manifest.end).contains(&next) {
                 return Ok(Outcome::Finished);
             }
-            let excerpt = backup.read(next, usize::MAX).await?;
-            let mut copies = committed_copies(excerpt.parse()?, &excerpt);
+            let mut excerpt = backup.read(next, usize::MAX).await?;
+            let mut batches = excerpt.parse()?;
+            let ending = first_ending(&batches, &open);
+            if let Some((offset, _)) = ending {
+                batches.retain(|it| it.header().base_offset < offset);
+                excerpt.offsets.end = offset;
+            }
+            let mut copies = committed_copies(batches, &excerpt);
             if !backup.manifest.origins.is_empty() {
                 copies = copies.and_then(|it| self.adapted(it));
             }
             self.append(copies.map_err(|error| excerpt.damaged(error))?)
                 .await?;
+            if let Some((offset, marker)) = ending {
+                self.replica
+                    .restore_marker(RestoreMarker {
+                        epoch,
+                        offset,
+                        marker,
+                    })
+                    .await?;
+                break;
+            }
             next = excerpt.offsets.end;
         }
         Ok(Outcome::Unfinished)
@@ -100,6 +132,18 @@ impl AppendReplies for Replies {
             .into_iter()
             .for_each(|(_, result)| _ = self.0.send(result));
     }
+}
+
+/// The first marker that ends a transaction of one of these producers.
+fn first_ending(batches: &[Batch], open: &[ActiveProducer]) -> Option<(Offset, Marker)> {
+    batches.iter().find_map(|batch| {
+        let marker = batch.marker().ok()??;
+        let ProducerIdentity { id, epoch } = marker.producer;
+        let ends = |it: &ActiveProducer| it.producer.id == id && it.producer.epoch <= epoch;
+        open.iter()
+            .any(ends)
+            .then_some((batch.header().base_offset, marker))
+    })
 }
 
 fn with_values(

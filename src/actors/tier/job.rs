@@ -2,19 +2,21 @@
 
 use futures_util::future::try_join_all;
 
-use super::{Result, TierError, Tiers};
+use super::status::Activity;
+use super::{Result, TierError, Tiers, RETRY_BACKOFF};
 use crate::partition::PartitionHandle;
 use klamm_engine::metadata::remote::RemoteCommand;
 use klamm_engine::tier::{
     LocalLog, Manifest, ManifestSummary, ObjectKind, ObjectName, Policy, Purpose, RemoteLog, Task,
 };
 use klamm_model::{lock, LeaderEpoch};
-use klamm_remote::{new_name, Backup, BucketError, Folder, Reader, RemotePartition};
+use klamm_remote::{new_name, BucketError, Folder, Reader, RemotePartition};
 
 /// How many restored objects are copied at once, and for one commit.
 const COPIES_AT_ONCE: usize = 4;
 const COPIES_PER_COMMIT: usize = 32;
 
+#[derive(Clone, Copy)]
 pub struct Job<'a> {
     pub tiers: &'a Tiers,
     pub reader: &'a Reader,
@@ -36,25 +38,22 @@ pub enum Outcome {
 
 impl Job<'_> {
     pub async fn run(&self, task: Task) -> Result<Outcome> {
-        if self.remote.end() < self.local().start
-            && self.policy.config.tier.is_some()
-            && self.adopt_later_manifest().await?
-        {
-            return Ok(Outcome::Unfinished);
-        }
+        let has_gap = self.remote.tier().is_some() && self.remote.end() < self.local().start;
         let outcome = match task {
             Task::Download => self.download().await,
             Task::Upload => self.upload().await,
             Task::Maintain => self.maintain().await,
             Task::Discard => self.discard().await,
+            Task::Reconcile => return self.reconcile().await,
         };
-        match outcome {
-            Err(TierError::Bucket(BucketError::Missing(_)))
-                if self.remote.tier().is_some() && self.adopt_later_manifest().await? =>
-            {
-                Ok(Outcome::Unfinished)
-            }
-            outcome => outcome,
+        let is_missing = matches!(outcome, Err(TierError::Bucket(BucketError::Missing(_))));
+        // The metadata may have lost commits that were too recent for a claim.
+        match outcome.is_err()
+            && (has_gap || is_missing)
+            && self.last_sequence(&self.folder().list().await?) > self.remote.sequence
+        {
+            true => self.reconcile().await,
+            false => outcome,
         }
     }
 
@@ -84,7 +83,26 @@ impl Job<'_> {
         }
     }
 
+    /// The next manifest, if all tiered records are deleted. So deleting them gets past a manifest that is lost.
+    pub fn emptied(&self) -> Option<Manifest> {
+        let end = self.remote.deleted_to;
+        self.remote
+            .tier()
+            .filter(|it| it.end <= end)
+            .map(|_| Manifest {
+                start: end,
+                end,
+                ..Manifest::default()
+            })
+    }
+
     pub async fn maintain(&self) -> Result<Outcome> {
+        if let Some(empty) = self.emptied() {
+            return self
+                .publish(empty, Purpose::Tier)
+                .await
+                .map(|()| Outcome::Unfinished);
+        }
         let (Some(committed), Some(summary)) = (self.committed().await?, &self.remote.manifest)
         else {
             return Ok(Outcome::Finished);
@@ -115,7 +133,7 @@ impl Job<'_> {
         Ok(outcome)
     }
 
-    async fn discard(&self) -> Result<Outcome> {
+    pub async fn discard(&self) -> Result<Outcome> {
         self.commit(self.remote.sequence + 1, None).await?;
         Ok(Outcome::Finished)
     }
@@ -124,7 +142,7 @@ impl Job<'_> {
     pub async fn publish(&self, mut manifest: Manifest, purpose: Purpose) -> Result<()> {
         let (folder, name) = (self.folder(), self.new_name(ObjectKind::Manifest));
         manifest.purpose = purpose;
-        folder.write_manifest(name, &mut manifest).await?;
+        let manifest = self.write_manifest(name, manifest).await?;
         let (summary, start) = (manifest.summary(name), manifest.start);
         self.reader.remember(&folder, name, manifest);
         self.commit(name.sequence, Some(summary)).await?;
@@ -137,8 +155,29 @@ impl Job<'_> {
         Ok(())
     }
 
+    /// Keeps trying while this node leads, since another job would upload all the data again.
+    async fn write_manifest(&self, name: ObjectName, manifest: Manifest) -> Result<Manifest> {
+        let (tiers, id, mut backoff) = (self.tiers, self.replica.id(), RETRY_BACKOFF);
+        loop {
+            let mut paged = manifest.clone();
+            let written = self.folder().write_manifest(name, &mut paged).await;
+            let written = written.map(|()| paged).map_err(TierError::from);
+            let epoch = tiers.image().partition(id).map(|it| it.leader_epoch);
+            if written.is_ok() || epoch != Some(self.epoch) {
+                return written;
+            }
+            tiers.report(Activity::Transfer, Some(id), &written);
+            // After a lost mount, the data may have gone elsewhere.
+            if let Err(error @ TierError::Foreign(_)) = tiers.claim_bucket().await {
+                return Err(error);
+            }
+            tokio::time::sleep(backoff.next_delay()).await;
+        }
+    }
+
     async fn commit(&self, sequence: u64, manifest: Option<ManifestSummary>) -> Result<()> {
         let (partition, epoch, manifest) = (self.replica.id(), self.epoch, manifest.map(Box::new));
+        self.tiers.claim_bucket().await?;
         let committed = self
             .tiers
             .commit(RemoteCommand::Commit {
@@ -150,30 +189,5 @@ impl Job<'_> {
             .await;
         lock(&self.tiers.changed).insert(partition);
         Ok(committed?)
-    }
-
-    /// Metadata that were recovered from an outdated copy lack commits on which replicas have relied. Returns whether the bucket
-    /// had one.
-    async fn adopt_later_manifest(&self) -> Result<bool> {
-        let backup = Backup {
-            cluster: self.tiers.node.cluster.clone(),
-            image: self.tiers.image(),
-        };
-        let latest = backup.partition(self.reader, self.replica.id()).await?;
-        let is_later = |it: &RemotePartition<'_>| {
-            it.name.sequence > self.remote.sequence
-                && it.manifest.purpose == Purpose::Tier
-                && it.manifest.end >= self.local().start
-        };
-        let Some(RemotePartition { name, manifest, .. }) = latest.filter(is_later) else {
-            return Ok(false);
-        };
-        self.commit(name.sequence, Some(manifest.summary(name)))
-            .await?;
-        log::warn!(
-            "partition {}: continuing with {name}, which the metadata lacked",
-            self.replica.status().name()
-        );
-        Ok(true)
     }
 }

@@ -10,6 +10,7 @@
 //! | `scheduler` | finds the partitions that have work to do |
 //! | `job` | one step of that work, which ends with a commit |
 //! | `upload`, `download` | move records between a log and the bucket |
+//! | `reconcile` | continues after the bucket and the metadata have differed |
 //! | `collector` | deletes garbage, and notices missing objects |
 //! | `snapshots`, `purge` | on the active controller: back up the metadata, and purge deleted topics |
 //! | `restore` | creates topics from a backup |
@@ -19,6 +20,7 @@ mod collector;
 mod download;
 mod job;
 mod purge;
+mod reconcile;
 mod registration;
 mod restore;
 mod scheduler;
@@ -31,8 +33,8 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use actix::Arbiter;
-use tokio::runtime::{Handle, Runtime};
+use actix::{Arbiter, ArbiterHandle};
+use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::{oneshot, watch};
 
 use crate::controller::ControllerHandle;
@@ -42,17 +44,20 @@ use crate::service::{OnFailure, Services};
 use klamm_config::Remote;
 use klamm_engine::metadata::change::Change;
 use klamm_engine::metadata::remote::RemoteCommand;
-use klamm_engine::metadata::MetadataImage;
+use klamm_engine::metadata::{BrokerDefaults, MetadataImage};
 use klamm_model::{
     lock, Backoff, ClusterId, ErrorCode, PartitionId, Refusal, Timestamp, TRANSACTIONS_TOPIC,
 };
 use klamm_remote::{Archive, BucketError, Reader};
-use status::Problems;
+use registration::LastClaim;
+use status::{Activity, Problems};
 use upload::UploadLimits;
 
 pub use tiered_log::{PendingDownload, TieredLog};
 
 const RETRY_BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(10));
+/// For uploads, and again for downloads. Each request takes a blocking thread, which ends when it is idle.
+const REQUESTS_MAX: usize = 64;
 /// How often the services look for work, unless the upload interval is shorter.
 const TICK: Duration = Duration::from_secs(1);
 /// How long a starting node waits for the store, so that its first clients can create tiered topics.
@@ -70,6 +75,8 @@ pub struct TierSetup {
     pub partitions: Partitions,
     /// For the free space.
     pub log_dir: LogDir,
+    /// What topics inherit from its config file.
+    pub defaults: BrokerDefaults,
     /// Takes a key and a value of `_klamm_connect`, and returns the value with which it is restored, if that is another.
     pub restored_connector: fn(&[u8], &[u8]) -> Option<Vec<u8>>,
 }
@@ -78,9 +85,12 @@ pub struct TierSetup {
 pub struct Tiers {
     node: TierSetup,
     reader: Option<Reader>,
+    /// Where the services run, if there is a bucket.
+    thread: Option<ArbiterHandle>,
     /// Whether this node is registered, and the store has answered lately.
     is_ready: watch::Sender<bool>,
     limits: UploadLimits,
+    claim: tokio::sync::Mutex<LastClaim>,
     /// When an operator last asked for a backup.
     requested_at: Mutex<Timestamp>,
     /// The partitions for which this node has written objects since their last collection.
@@ -97,6 +107,9 @@ enum TierError {
     /// By the leader or the controller.
     #[error("{0}")]
     Refused(#[from] Refusal),
+    /// The bucket isn't the cluster's, or not only.
+    #[error("{0}")]
+    Foreign(String),
 }
 
 type Result<T, E = TierError> = std::result::Result<T, E>;
@@ -104,8 +117,8 @@ type Result<T, E = TierError> = std::result::Result<T, E>;
 impl From<TierError> for Refusal {
     fn from(error: TierError) -> Refusal {
         match error {
-            TierError::Bucket(error) => storage_error(error),
             TierError::Refused(refusal) => refusal,
+            error => storage_error(error),
         }
     }
 }
@@ -120,18 +133,21 @@ impl Tiers {
         node: TierSetup,
         archive: Option<Archive>,
         services: &Services,
-        runtime: fn() -> Runtime,
     ) -> Arc<Tiers> {
         let reader = match archive {
             Some(archive) => Some(Reader::new(
                 archive,
                 node.config.cache_bytes,
-                start_thread(runtime).await,
+                start_thread().await,
             )),
             None => None,
         };
         let tiers = Arc::new(Tiers {
+            claim: LastClaim::new(node.controller.node).into(),
             limits: UploadLimits::new(node.config.upload_bytes_per_second),
+            thread: reader
+                .is_some()
+                .then(|| Arbiter::with_tokio_rt(runtime).handle()),
             node,
             reader,
             is_ready: watch::Sender::new(false),
@@ -140,8 +156,8 @@ impl Tiers {
             saved: Mutex::default(),
             problems: Problems::default(),
         });
-        if tiers.reader.is_some() {
-            tiers.start_services(services, &Arbiter::with_tokio_rt(runtime));
+        if let Some(thread) = &tiers.thread {
+            tiers.start_services(services, thread);
             _ = tokio::time::timeout(START_WAIT, tiers.ready()).await;
         } else if tiers
             .image()
@@ -156,7 +172,7 @@ impl Tiers {
         tiers
     }
 
-    fn start_services(self: &Arc<Self>, services: &Services, thread: &Arbiter) {
+    fn start_services(self: &Arc<Self>, services: &Services, thread: &ArbiterHandle) {
         self.start_service(services, thread, "bucket", async |it| {
             it.stay_registered().await
         });
@@ -175,17 +191,14 @@ impl Tiers {
     fn start_service(
         self: &Arc<Self>,
         services: &Services,
-        thread: &Arbiter,
+        thread: &ArbiterHandle,
         name: &str,
         run: impl AsyncFn(&Tiers) + Send + 'static,
     ) {
         let tiers = self.clone();
-        services.start_on(
-            &thread.handle(),
-            name,
-            OnFailure::Restart,
-            async move || run(&tiers).await,
-        );
+        services.start_on(thread, name, OnFailure::Restart, async move || {
+            run(&tiers).await
+        });
     }
 
     /// Uploads what is waiting for the interval, without waiting for that.
@@ -239,6 +252,16 @@ impl Tiers {
         TICK.min(Duration::from_millis(self.node.config.upload_interval_ms))
     }
 
+    /// Reports how some work has ended. If the bucket as a whole is the problem, all work waits until it is solved.
+    fn report<T>(&self, activity: Activity, partition: Option<PartitionId>, outcome: &Result<T>) {
+        self.problems
+            .report(activity, partition.zip(Some(&*self.image())), outcome);
+        if let Err(TierError::Foreign(_) | TierError::Bucket(BucketError::Unavailable(_))) = outcome
+        {
+            self.is_ready.send_replace(false);
+        }
+    }
+
     async fn ready(&self) {
         _ = self.is_ready.subscribe().wait_for(|it| *it).await;
     }
@@ -252,7 +275,15 @@ impl Tiers {
     }
 }
 
-async fn start_thread(runtime: fn() -> Runtime) -> Handle {
+fn runtime() -> Runtime {
+    Builder::new_current_thread()
+        .enable_all()
+        .max_blocking_threads(REQUESTS_MAX)
+        .build()
+        .unwrap_or_else(|error| panic!("can't start a runtime: {error}"))
+}
+
+async fn start_thread() -> Handle {
     let (sender, handle) = oneshot::channel();
     Arbiter::with_tokio_rt(runtime).spawn_fn(|| drop(sender.send(Handle::current())));
     handle.await.expect("a new arbiter runs its first task")

@@ -22,7 +22,7 @@ impl Tiers {
             let purged = self
                 .purge_due(clock.time(Now::read()), &mut purged_at)
                 .await;
-            self.problems.report(Activity::Purge, None, &purged);
+            self.report(Activity::Purge, None, &purged);
         }
     }
 
@@ -54,6 +54,7 @@ impl Tiers {
             if waits || is_in_backup || self.image().restore_sources().any(|it| it == topic) {
                 continue;
             }
+            self.claim_bucket().await?;
             let objects = self
                 .reader()?
                 .archive

@@ -7,14 +7,14 @@
 use std::sync::Arc;
 
 use futures_util::{stream, StreamExt, TryStreamExt};
-use tokio::sync::Semaphore;
+use tokio::sync::{oneshot, Semaphore};
 
 use super::{Result, Tiers};
 use klamm_engine::metadata::change::{Change, Intent};
 use klamm_engine::metadata::create_topics::NewTopic;
 use klamm_engine::metadata::internal_topics::{is_audit_topic, InternalTopic};
 use klamm_engine::metadata::restore::RestoredTopic;
-use klamm_engine::metadata::{BrokerDefaults, MetadataImage, Topic, TopicConfig};
+use klamm_engine::metadata::{MetadataImage, Topic, TopicConfig};
 use klamm_engine::tier::{ManifestSummary, ObjectKind, Purpose};
 use klamm_model::{
     plural, ErrorCode, PartitionId, Refusal, Timestamp, TopicId, OFFSETS_TOPIC, TRANSACTIONS_TOPIC,
@@ -32,6 +32,7 @@ const RESTORED_AUDIT_TOPIC: &str = "restored_klamm_audit";
 struct Restoration<'a> {
     tiers: &'a Tiers,
     backup: Backup,
+    keeps_expired: bool,
     until: Option<Timestamp>,
     turns: Semaphore,
 }
@@ -41,8 +42,18 @@ fn invalid(message: impl Into<String>) -> Refusal {
 }
 
 impl Tiers {
-    /// Restores one topic, or the next part of a cluster.
-    pub async fn restore(&self, request: &Request) -> Result<Response, Refusal> {
+    /// Restores one topic, or the next part of a cluster. A slow store takes no threads from the caller's runtime.
+    pub async fn restore(self: &Arc<Self>, request: Request) -> Result<Response, Refusal> {
+        let (tiers, (sender, response)) = (self.clone(), oneshot::channel());
+        let run = async move || _ = sender.send(Box::pin(tiers.restore_here(&request)).await);
+        match &self.thread {
+            Some(thread) => _ = thread.spawn_fn(|| drop(actix_rt::spawn(run()))),
+            None => run().await,
+        }
+        response.await.map_err(|_| ErrorCode::BrokerNotAvailable)?
+    }
+
+    async fn restore_here(&self, request: &Request) -> Result<Response, Refusal> {
         let image = self.node.controller.current_image().await?;
         if let Some(broker) = image.brokers().find(|it| !image.remote().has_bucket(it.id)) {
             return Err(invalid(format!(
@@ -54,6 +65,7 @@ impl Tiers {
             tiers: self,
             backup: self.find_backup(request, &image).await?,
             until: Some(request.until).filter(|it| *it != Timestamp::NONE),
+            keeps_expired: request.keep_expired,
             turns: Semaphore::new(PARTITIONS_AT_ONCE),
         };
         Ok(match &request.topic {
@@ -271,13 +283,10 @@ impl Restoration<'_> {
     }
 
     async fn create(&self, topics: Vec<(&Arc<Topic>, NewTopic)>) -> Result<Response> {
-        let response = Response {
+        let mut response = Response {
             cluster_id: self.backup.cluster.0.clone(),
             topics: topics.iter().map(|it| it.1.name.clone()).collect(),
-            warnings: topics
-                .iter()
-                .flat_map(|(original, new)| self.warnings(original, new))
-                .collect(),
+            newest_timestamp: Timestamp::NONE,
             ..Response::default()
         };
         let created = stream::iter(topics).map(|(original, new)| async move {
@@ -289,29 +298,66 @@ impl Restoration<'_> {
             };
             self.create_topic(original, new)
                 .await
+                .map(|it| (original, it))
                 .map_err(|it| explain(it.into()))
         });
         // The others finish after a failure, so that they leave no manifests without a topic.
         let results: Vec<_> = created.buffer_unordered(PARTITIONS_AT_ONCE).collect().await;
-        results.into_iter().collect::<Result<(), _>>()?;
+        for result in results {
+            let (original, restored) = result?;
+            response.warnings.extend(self.warnings(original, &restored));
+            if InternalTopic::named(&restored.topic.name).is_none() {
+                let newest = restored
+                    .manifests
+                    .iter()
+                    .flatten()
+                    .filter_map(|it| it.newest);
+                response.newest_timestamp = newest.fold(response.newest_timestamp, Ord::max);
+            }
+        }
         Ok(response)
     }
 
-    fn warnings(&self, original: &Topic, new: &NewTopic) -> Vec<String> {
-        let (name, mut warnings) = (&new.name, Vec::new());
-        let config = TopicConfig::of(
-            original,
-            &BrokerDefaults::default().as_of(&self.backup.image, None),
-        );
+    fn warnings(
+        &self,
+        original: &Topic,
+        RestoredTopic {
+            topic: new,
+            manifests,
+        }: &RestoredTopic,
+    ) -> Vec<String> {
+        let (image, name, mut warnings) = (self.tiers.image(), &new.name, Vec::new());
+        let Some(created) = image
+            .topic(new.id)
+            .filter(|_| InternalTopic::named(name).is_none())
+        else {
+            return warnings;
+        };
+        let config = TopicConfig::of(created, &self.tiers.node.defaults.as_of(&image, None));
+        if let empty @ 1.. = manifests.iter().filter(|it| it.is_none()).count() {
+            warnings.push(format!(
+                "{name} has {} with nothing in the bucket: never written, or not uploaded in time",
+                plural(empty, "partition")
+            ));
+        }
+        let mut oldest = manifests.iter().flatten().filter_map(|it| it.oldest);
+        if config.cleanup_policy.deletes()
+            && oldest.any(|(time, _)| {
+                config
+                    .retention_ms
+                    .is_some_and(|ms| Timestamp::now() - time > ms)
+            })
+        {
+            warnings.push(format!("{name} has records beyond its retention.ms, which will be deleted: to keep them, restore with --keep-expired"));
+        }
         if self.cut_of(original).is_some() && config.cleanup_policy.compacts() {
             warnings.push(format!(
                 "{name} is compacted: a key that has changed since that time may be missing"
             ));
         }
-        if InternalTopic::named(name).is_none()
-            && original
-                .partition(0)
-                .is_some_and(|it| it.target_replicas().len() > new.replication_factor as usize)
+        if original
+            .partition(0)
+            .is_some_and(|it| it.target_replicas().len() > new.replication_factor as usize)
         {
             warnings.push(format!(
                 "{name} has fewer replicas than before, since this cluster has fewer brokers"
@@ -326,7 +372,15 @@ impl Restoration<'_> {
             .filter(|_| InternalTopic::of(topic.name.as_str(), topic.id).is_none())
     }
 
-    async fn create_topic(&self, original: &Topic, topic: NewTopic) -> Result<()> {
+    async fn create_topic(&self, original: &Topic, mut topic: NewTopic) -> Result<RestoredTopic> {
+        if InternalTopic::of(original.name.as_str(), original.id).is_none() {
+            let [before, now] = [&self.backup.image, &self.tiers.image()]
+                .map(|it| self.tiers.node.defaults.as_of(it, None));
+            topic.keep_inherited(&before, &now);
+            if self.keeps_expired {
+                topic.keep_forever();
+            }
+        }
         let (controller, topic_id) = (&self.tiers.node.controller, topic.id);
         let mut restored = RestoredTopic {
             topic,
@@ -349,9 +403,9 @@ impl Restoration<'_> {
         });
         restored.manifests = manifests.buffered(PARTITIONS_AT_ONCE).try_collect().await?;
         controller
-            .change_one(Change::RestoreTopic(restored))
+            .change_one(Change::RestoreTopic(restored.clone()))
             .await?;
-        Ok(())
+        Ok(restored)
     }
 
     /// Writes a new partition's first manifest.

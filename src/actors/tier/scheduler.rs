@@ -11,14 +11,14 @@ use tokio::sync::Semaphore;
 use tokio::time::{sleep, sleep_until, Instant};
 
 use super::job::{Job, Outcome};
+use super::snapshots::CHANGE_DELAY_MS;
 use super::status::Activity;
-use super::{Result, TierError, Tiers, RETRY_BACKOFF};
+use super::{Result, Tiers, RETRY_BACKOFF};
 use crate::partition::{LocalTopic, PartitionHandle};
 use crate::status::State;
 use klamm_engine::metadata::{MetadataImage, TopicConfig};
 use klamm_engine::tier::{Policy, Task};
-use klamm_model::{lock, Now, PartitionId, SettledClock, Timestamp};
-use klamm_remote::BucketError;
+use klamm_model::{lock, Now, PartitionId, SettledClock, Timestamp, CONNECT_TOPIC, SCHEMAS_TOPIC};
 
 /// The partitions that use the store at the same time.
 const JOBS_MAX: usize = 32;
@@ -79,7 +79,8 @@ impl Scheduler<'_> {
             for replica in tiers.led(&image, topic) {
                 let task = self.task(&image, &policy, replica);
                 let is_stuck = || {
-                    task == Some(Task::Upload) && tiers.problems.keeps_from_uploading(replica.id())
+                    matches!(task, Some(Task::Upload | Task::Reconcile))
+                        && tiers.problems.keeps_from_uploading(replica.id())
                 };
                 replica
                     .gauges()
@@ -93,12 +94,17 @@ impl Scheduler<'_> {
     fn policy<'t>(&self, image: &MetadataImage, topic: &'t LocalTopic) -> Policy<'t> {
         let (tiers, now) = (self.tiers, Now::read());
         let key = tiers.reader.as_ref().and_then(|it| it.archive.key_id());
+        // Schemas and connectors don't wait. A restored registry would give a lost schema's id to another.
+        let interval_ms = tiers.node.config.upload_interval_ms;
         Policy {
             config: &topic.config,
             key: key.filter(|_| image.is_private_topic(topic.name.as_str())),
             backs_up: tiers.backs_up_topic(topic),
-            keeps_backups: image.remote().has_backups(),
-            interval_ms: tiers.node.config.upload_interval_ms as i64,
+            keeps_backups: image.remote().has_backups() || image.remote().snapshot.is_some(),
+            interval_ms: match topic.name.as_str() {
+                SCHEMAS_TOPIC | CONNECT_TOPIC => interval_ms.min(CHANGE_DELAY_MS),
+                _ => interval_ms,
+            } as i64,
             requested_at: *lock(&tiers.requested_at),
             now: Timestamp::now(),
             retention_time: self.clock.borrow_mut().time(now),
@@ -137,20 +143,11 @@ impl Scheduler<'_> {
         let mut backoff = RETRY_BACKOFF;
         loop {
             let outcome = self.take_turn(id).await;
-            self.tiers.problems.report(
-                Activity::Transfer,
-                Some((id, &self.tiers.image())),
-                &outcome,
-            );
+            self.tiers.report(Activity::Transfer, Some(id), &outcome);
             match outcome {
                 Ok(Outcome::Unfinished) => backoff = RETRY_BACKOFF,
                 Ok(Outcome::Finished | Outcome::Lagging) => return id,
-                Err(error) => {
-                    if let TierError::Bucket(BucketError::Unavailable(_)) = error {
-                        self.tiers.is_ready.send_replace(false);
-                    }
-                    sleep(backoff.next_delay()).await;
-                }
+                Err(_) => sleep(backoff.next_delay()).await,
             }
         }
     }

@@ -1,7 +1,7 @@
 //! The active controller backs up the metadata: soon after a topic or a setting has changed, and otherwise now and then for the
 //! pointers, by which a restore notices a partition whose objects are all gone.
 
-use tokio::time::sleep;
+use tokio::time::{sleep, Instant};
 
 use super::status::Activity;
 use super::{Result, Tiers};
@@ -12,17 +12,45 @@ use klamm_model::{lock, LeaderEpoch, Timestamp};
 use klamm_remote::new_name;
 
 /// The least time between two snapshots, unless an operator asks: after a change of a topic or setting, and after any other.
-const CHANGE_DELAY_MS: u64 = 5_000;
+pub const CHANGE_DELAY_MS: u64 = 5_000;
 const ROUTINE_DELAY_MS: u64 = 600_000;
 
 impl Tiers {
     pub(super) async fn back_up_metadata(&self) {
+        let mut off_since = None;
         loop {
             sleep(self.tick()).await;
             self.ready().await;
-            self.problems
-                .report(Activity::Snapshot, None, &self.snapshot_if_due().await);
+            let outcome = match self.backs_up() {
+                true => self.snapshot_if_due().await,
+                false => self.expire_backup(&mut off_since).await,
+            };
+            self.report(Activity::Snapshot, None, &outcome);
         }
+    }
+
+    /// A backup outlives its key for as long as a deleted topic, in case that was only forgotten.
+    async fn expire_backup(&self, off_since: &mut Option<Instant>) -> Result<()> {
+        let image = self.image();
+        if image.remote().has_backups() || image.remote().snapshot.is_none() {
+            *off_since = None;
+            return Ok(());
+        }
+        let since = off_since.get_or_insert_with(|| {
+log::warn!("no node has remote.backup_key_file any more, so the backup will be deleted after remote.delete_delay_ms");
+Instant::now() });
+        if self.is_active_controller()
+            && since.elapsed().as_millis() >= self.node.config.delete_delay_ms.into()
+        {
+            self.claim_bucket().await?;
+            self.reader()?
+                .archive
+                .snapshots(&self.node.cluster)
+                .sweep(|_| true)
+                .await?;
+            self.commit(RemoteCommand::ForgetSnapshot).await?;
+        }
+        Ok(())
     }
 
     /// Whether this node has made the last snapshot, and no topic or setting has changed since.
@@ -50,17 +78,19 @@ impl Tiers {
     }
 
     async fn snapshot_if_due(&self) -> Result<()> {
-        let (archive, at, image) = (&self.reader()?.archive, Timestamp::now(), self.image());
+        let archive = &self.reader()?.archive;
         let Some(key) = archive
             .key_id()
-            .filter(|_| self.is_active_controller() && self.is_snapshot_due(&image))
+            .filter(|_| self.is_active_controller() && self.is_snapshot_due(&self.image()))
         else {
             return Ok(());
         };
-        let (folder, name) = (
-            archive.snapshots(&self.node.cluster),
-            new_name(image.version(), LeaderEpoch(0), ObjectKind::Metadata),
-        );
+        self.claim_bucket().await?;
+        let folder = archive.snapshots(&self.node.cluster);
+        let (at, image) = (Timestamp::now(), self.image());
+        let name = new_name(image.version(), LeaderEpoch(0), ObjectKind::Metadata);
+        // Those of another history may have higher numbers.
+        let abandoned = folder.list().await?;
         folder.write_snapshot(name, &image).await?;
         self.commit(RemoteCommand::Snapshot(Snapshot { name, at, key }))
             .await?;
@@ -68,7 +98,11 @@ impl Tiers {
         let previous = image.remote().snapshot.map(|it| it.name);
         *lock(&self.saved) = Some(image);
         folder
-            .sweep(|it| it.sequence <= name.sequence && it != name && Some(it) != previous)
+            .sweep(|it| {
+                (it.sequence <= name.sequence || abandoned.contains_key(&it))
+                    && it != name
+                    && Some(it) != previous
+            })
             .await?;
         Ok(())
     }

@@ -178,6 +178,13 @@ impl Tiers {
             .iter()
             .flat_map(|it| &it.origins)
             .map(|it| it.offsets.end - it.offsets.start);
+        let mut problems = self.problems.of(Some(id));
+        if self.backs_up()
+            && topic.config.tier.is_some_and(|it| !it.is_copied)
+            && remote.end().max(start) < end
+        {
+            problems.push("remote.log.copy.disable keeps its new records out of the backup".into());
+        }
         let needed = image
             .remote()
             .log_to_reach(id, self.node.controller.node)
@@ -201,7 +208,7 @@ impl Tiers {
                     .unwrap_or(Timestamp::NONE),
                 unreadable_offsets: (needed - end).max(0),
                 borrowed_offsets: borrowed.max().unwrap_or(0),
-                problems: self.problems.of(Some(id)),
+                problems,
             }
         })
     }

@@ -69,7 +69,7 @@ impl<'a> TieredLog<'a> {
     /// Plans a read. It never waits for the store, but returns what the caller can wait for.
     pub async fn read(
         &self,
-        read: Read,
+        mut read: Read,
     ) -> Result<(ReadReply, Option<PendingDownload<'a>>), Refusal> {
         let Read {
             offset,
@@ -78,7 +78,7 @@ impl<'a> TieredLog<'a> {
             isolation,
             ..
         } = read;
-        let mut reply = match self.replica.read_before_start(&read) {
+        let mut reply = match self.replica.read_before_start(&mut read) {
             Some(reply) => reply,
             None => self.replica.read(read).await?,
         };
@@ -162,7 +162,19 @@ impl<'a> TieredLog<'a> {
         ask: FindOffset,
         deadline: Instant,
     ) -> Result<TimestampedOffset, Refusal> {
-        let (time, local) = (ask.timestamp, self.replica.find_offset(ask).await?);
+        let time = ask.timestamp;
+        let asked = if time == EARLIEST_PENDING_UPLOAD_TIMESTAMP && self.is_tiered() {
+            EARLIEST_TIMESTAMP
+        } else {
+            time
+        };
+        let local = self
+            .replica
+            .find_offset(FindOffset {
+                timestamp: asked,
+                ..ask
+            })
+            .await?;
         let (local_start, remote) = (self.replica.gauges().log_start(), self.remote());
         let start = remote.log_start(local_start);
         let at = |offset, epoch: Option<LeaderEpoch>| TimestampedOffset {
@@ -250,12 +262,7 @@ impl<'a> TieredLog<'a> {
     /// Like [`PartitionHandle::delete_records`]. A tiered log's start moves in the metadata first.
     pub async fn delete_records(&self, mut before: Offset) -> Result<Deleted, Refusal> {
         let partition = self.replica.id();
-        if self
-            .tiers
-            .image()
-            .topic(partition.topic_id)
-            .is_some_and(|it| it.is_tiered())
-        {
+        if self.is_tiered() {
             self.replica.await_acknowledged().await;
             let ask = FindOffset {
                 current_leader_epoch: LeaderEpoch::NONE,
@@ -289,6 +296,13 @@ impl<'a> TieredLog<'a> {
                 .map_err(retriable)?;
         }
         self.replica.delete_records(DeleteRecords { before }).await
+    }
+
+    fn is_tiered(&self) -> bool {
+        self.tiers
+            .image()
+            .topic(self.replica.id().topic_id)
+            .is_some_and(|it| it.is_tiered())
     }
 
     fn remote(&self) -> RemoteLog {

@@ -93,6 +93,7 @@ impl Job<'_> {
             };
         }
         let mut committed = match self.committed().await {
+            Err(_) if self.emptied().is_some() => self.emptied(),
             // The log still has everything that a backup has.
             Err(TierError::Bucket(BucketError::Missing(_) | BucketError::Damaged(..)))
                 if replaces_backup =>
@@ -100,14 +101,20 @@ impl Job<'_> {
                 None
             }
             found => found?
-                .filter(|_| survey.agrees)
+                .filter(|_| survey.agrees && !remote.is_suspect)
                 .map(|it| Manifest::clone(&it.manifest)),
         };
         loop {
             let mut manifest = policy
                 .base_for_upload(committed.take(), remote, &survey.log)
                 .map_err(storage_error)?;
-            let outcome = match self.add_objects(&mut manifest, survey.due_to).await? {
+            let start = manifest.end;
+            let added = self.add_objects(&mut manifest, survey.due_to).await;
+            if added.is_err() {
+                // The collector would find them only after the next commit.
+                _ = self.folder().delete(manifest.objects_from(start)).await;
+            }
+            let outcome = match added? {
                 Packing::MissedTombstones => continue,
                 Packing::Behind => Outcome::Unfinished,
                 Packing::CaughtUp => Outcome::Finished,

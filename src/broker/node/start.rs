@@ -424,9 +424,10 @@ impl Member {
             controller: resources.controller.clone(),
             partitions: resources.partitions.clone(),
             log_dir: LogDir::new(resources.file_system.clone(), &self.config.node.data_dir),
+            defaults: resources.defaults.clone(),
             restored_connector: klamm_worker::restored_connector,
         };
-        Tiers::start(setup, archive, &self.front, runtime).await
+        Tiers::start(setup, archive, &self.front).await
     }
 
     fn start_balancing(&self, balancing: Balancing) {

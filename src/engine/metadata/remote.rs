@@ -11,8 +11,11 @@ use serde::{Deserialize, Serialize};
 use super::change::Decided;
 use super::tier_configs::is_tiered;
 use super::{MetadataCommand, MetadataImage, Refusal, Topic};
-use crate::tier::{KeyId, ManifestSummary, ObjectName, Purpose, RemoteLog};
+use crate::tier::{Claim, KeyId, ManifestSummary, ObjectName, Purpose, RemoteLog};
 use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, Offset, PartitionId, Timestamp, TopicId};
+
+/// Of how many runs of each broker the last claim is remembered. Replay depends on it.
+const CLAIMED_RUNS_MAX: usize = 100;
 
 /// The bucket's part of the image.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,6 +28,8 @@ pub struct RemoteState {
     pub deleted: OrdMap<TopicId, DeletedTopic>,
     /// The last backup of the metadata.
     pub snapshot: Option<Snapshot>,
+    /// The last of each run, with the latest run last.
+    claims: OrdMap<BrokerId, Vec<Claim>>,
     logs: OrdMap<PartitionId, Arc<RemoteLog>>,
 }
 
@@ -82,6 +87,12 @@ pub enum RemoteCommand {
     },
     /// The metadata are backed up.
     Snapshot(Snapshot),
+    /// Backups are off, and their snapshots are deleted.
+    ForgetSnapshot,
+    /// The broker is about to write this claim.
+    Claim(Claim),
+    /// The bucket may not be as a pointer says: that of one partition, or all, and then the snapshot too.
+    Suspect { partition: Option<PartitionId> },
     /// Starts the delay after which a deleted topic is purged.
     DateDeletion { topic: TopicId, at: Timestamp },
     /// A deleted topic has no objects any more.
@@ -124,6 +135,24 @@ impl RemoteState {
     /// Whether any broker has a backup key.
     pub fn has_backups(&self) -> bool {
         self.brokers.values().any(Option::is_some)
+    }
+
+    /// Whether this cluster has made the claim.
+    pub fn has_made(&self, claim: Claim) -> bool {
+        self.claims
+            .get(&claim.broker)
+            .into_iter()
+            .flatten()
+            .any(|it| it.run == claim.run && it.number >= claim.number)
+    }
+
+    fn add_claim(&mut self, claim: Claim) {
+        if !self.has_made(claim) {
+            let runs = self.claims.entry(claim.broker).or_default();
+            runs.retain(|it| it.run != claim.run);
+            runs.push(claim);
+            runs.drain(..runs.len().saturating_sub(CLAIMED_RUNS_MAX));
+        }
     }
 
     fn log_mut(&mut self, id: PartitionId) -> &mut RemoteLog {
@@ -195,6 +224,9 @@ impl RemoteCommand {
                 "there is a later snapshot",
             ),
             RemoteCommand::Unregister { .. }
+            | RemoteCommand::ForgetSnapshot
+            | RemoteCommand::Claim(_)
+            | RemoteCommand::Suspect { .. }
             | RemoteCommand::DateDeletion { .. }
             | RemoteCommand::Forget { .. } => Ok(()),
         }
@@ -226,11 +258,12 @@ impl MetadataImage {
         &self.remote
     }
 
-    /// Whether no other broker uses the bucket, and no topic depends on it.
+    /// Whether no other broker uses the bucket, and nothing is in it.
     pub fn may_replace_bucket(&self, broker: BrokerId) -> bool {
         self.remote.brokers.keys().all(|id| *id == broker)
             && !self.topics_by_id().any(|it| it.is_tiered())
-            && self.restore_sources().next().is_none()
+            && self.remote.snapshot.is_none()
+            && self.remote.logs().all(|(_, it)| it.manifest.is_none())
     }
 
     /// The topics whose objects a restore still needs.
@@ -255,13 +288,7 @@ impl MetadataImage {
                 marker,
                 key,
             } => {
-                if remote.marker != Some(marker) {
-                    // The sequence numbers continue, so that what is left of an earlier backup becomes garbage.
-                    for id in remote.logs.clone().keys() {
-                        remote.log_mut(*id).manifest = None;
-                    }
-                    (remote.marker, remote.snapshot) = (Some(marker), None);
-                }
+                remote.marker = Some(marker);
                 remote.brokers.insert(broker, key);
             }
             RemoteCommand::Unregister { broker } => _ = remote.brokers.remove(&broker),
@@ -272,7 +299,8 @@ impl MetadataImage {
                 ..
             } => {
                 let log = remote.log_mut(partition);
-                (log.sequence, log.manifest) = (sequence, manifest.map(|it| *it));
+                (log.sequence, log.manifest, log.is_suspect) =
+                    (sequence, manifest.map(|it| *it), false);
             }
             RemoteCommand::DeleteRecords {
                 partition, before, ..
@@ -285,6 +313,9 @@ impl MetadataImage {
                 manifest,
             } => self.restore(partition, manifest.map(|it| *it)),
             RemoteCommand::Snapshot(snapshot) => remote.snapshot = Some(snapshot),
+            RemoteCommand::ForgetSnapshot => remote.snapshot = None,
+            RemoteCommand::Claim(claim) => remote.add_claim(claim),
+            RemoteCommand::Suspect { partition } => self.suspect(partition),
             RemoteCommand::DateDeletion { topic, at } => {
                 if let Some(deleted) = remote.deleted.get_mut(&topic) {
                     deleted.since.get_or_insert(at);
@@ -298,6 +329,20 @@ impl MetadataImage {
         }
     }
 
+    fn suspect(&mut self, partition: Option<PartitionId>) {
+        let ids = match partition {
+            Some(id) => Vec::from_iter(self.partition(id).map(|_| id)),
+            None => self
+                .topics_by_id()
+                .flat_map(|it| partition_ids(it))
+                .collect(),
+        };
+        let remote = Arc::make_mut(&mut self.remote);
+        ids.into_iter()
+            .for_each(|id| remote.log_mut(id).is_suspect = true);
+        remote.snapshot.take_if(|_| partition.is_none());
+    }
+
     fn restore(&mut self, id: PartitionId, manifest: Option<ManifestSummary>) {
         if let Some((manifest, partition)) = manifest.as_ref().zip(self.partition(id)) {
             self.change_leader(id, partition.leader, manifest.name.epoch);
@@ -305,8 +350,8 @@ impl MetadataImage {
         *Arc::make_mut(&mut self.remote).log_mut(id) = RemoteLog {
             sequence: manifest.as_ref().map_or(0, |it| it.name.sequence),
             restored_to: Some(manifest.as_ref().map_or(Offset::ZERO, |it| it.end)),
-            deleted_to: Offset::ZERO,
             manifest,
+            ..RemoteLog::NONE
         };
     }
 
@@ -322,7 +367,7 @@ impl MetadataImage {
     }
 
     /// Remembers a deleted topic if it may have objects, committed or not.
-    pub(super) fn await_purge(&mut self, topic: Arc<Topic>) {
+    pub(super) fn remember_for_purge(&mut self, topic: Arc<Topic>) {
         let has_log = |id| self.remote.logs.contains_key(&id);
         if topic.is_tiered() || self.remote.has_backups() || partition_ids(&topic).any(has_log) {
             let (id, deleted) = (

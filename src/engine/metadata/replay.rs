@@ -183,7 +183,7 @@ impl MetadataImage {
 
     fn delete_topic(&mut self, id: TopicId) {
         if let Some(topic) = self.topics.remove(id) {
-            self.await_purge(topic);
+            self.remember_for_purge(topic);
             self.remember_deleted(id);
         }
     }

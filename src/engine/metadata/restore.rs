@@ -9,8 +9,11 @@ use super::alter_configs::Configs;
 use super::broker_catalogue::DEFAULT_REPLICATION_FACTOR;
 use super::change::{ChangeSettings, Decided};
 use super::create_topics::{create_topics, NewTopic};
+use super::mirror_configs::is_mirror_config;
 use super::remote::RemoteCommand;
-use super::{BrokerEpoch, MetadataCommand, MetadataImage, Refusal, Topic};
+use super::{
+    BrokerDefaults, BrokerEpoch, MetadataCommand, MetadataImage, Refusal, Topic, TOPIC_CONFIG_KEYS,
+};
 use crate::tier::ManifestSummary;
 use klamm_model::{BrokerId, ErrorCode, PartitionId, RoleChange, ScramMechanism, TopicId};
 
@@ -53,16 +56,40 @@ impl RestoredTopic {
     }
 }
 
+impl NewTopic {
+    /// Sets the configs that the original has inherited, where this topic would inherit something else.
+    pub fn keep_inherited(&mut self, before: &BrokerDefaults, now: &BrokerDefaults) {
+        let none = Configs::new();
+        for key in TOPIC_CONFIG_KEYS {
+            let value = before.inherited(key, &none);
+            if value != now.inherited(key, &none) && self.configs.iter().all(|it| it.0 != key.name)
+            {
+                self.configs.push((key.name.into(), Some(value.into())));
+            }
+        }
+    }
+
+    /// Removes the limits of retention.
+    pub fn keep_forever(&mut self) {
+        let limits = ["retention.bytes", "retention.ms"];
+        self.configs.retain(|it| !limits.contains(&&*it.0));
+        self.configs
+            .extend(limits.map(|name| (name.into(), Some("-1".into()))));
+    }
+}
+
 impl MetadataImage {
     /// A topic like the original, with at most as many replicas as this cluster has brokers.
     pub fn topic_like(&self, original: &Topic, name: String, id: TopicId) -> NewTopic {
         let replicas = original
             .partition(0)
             .map_or(1, |it| it.target_replicas().len());
+        // A mirror follows the source's topic of the same name.
+        let is_renamed = name != original.name.as_str();
         let configs = original
             .configs
             .iter()
-            .filter(|(name, _)| is_portable(name));
+            .filter(|(name, _)| is_portable(name) && !(is_renamed && is_mirror_config(name)));
         NewTopic {
             name,
             id,

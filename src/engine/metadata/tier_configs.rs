@@ -2,7 +2,9 @@
 
 use super::alter_configs::Configs;
 use super::change::Decided;
-use super::{BrokerDefaults, MetadataCommand, MetadataImage, Refusal, TopicConfig};
+use super::{
+    BrokerDefaults, MetadataCommand, MetadataImage, Refusal, TopicConfig, VERSION_OF_TIERING,
+};
 use klamm_model::{ErrorCode, RetentionLimits};
 
 pub(super) const REMOTE_STORAGE: &str = "remote.storage.enable";
@@ -85,6 +87,9 @@ pub(super) fn check_tiering(
     wanted: &Configs,
     defaults: &BrokerDefaults,
 ) -> Result<(), Refusal> {
+    if is_tiered(wanted) {
+        image.check_brokers_support(VERSION_OF_TIERING)?;
+    }
     let checked = match (is_tiered(now), is_tiered(wanted)) {
         (true, false) if !is_true(wanted, DELETE_ON_DISABLE) => Err(format!(
             "Turning {REMOTE_STORAGE} off deletes the records that are only in the bucket. Confirm it with {DELETE_ON_DISABLE}=true, \

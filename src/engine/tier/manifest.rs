@@ -104,26 +104,31 @@ impl Manifest {
         self.mark_copied(start);
     }
 
+    /// Drops what is above this offset, at which a batch must begin.
+    pub fn truncate(&mut self, offset: Offset) {
+        let (start, end) = (self.start, offset.clamp(self.start, self.end));
+        self.end = end;
+        self.objects.retain(|it| it.offsets.start.max(start) < end);
+        if let Some(last) = self.objects.last_mut() {
+            last.offsets.end = end;
+        }
+        self.epochs.retain(|it| it.1 < end);
+        self.pages.retain(|it| it.end <= end);
+        self.origins
+            .iter_mut()
+            .for_each(|it| it.offsets.end = it.offsets.end.min(end));
+        self.mark_copied(start);
+    }
+
     /// The manifest with which another topic takes over the records below `end` from this one.
     pub fn restored(mut self, cluster: ClusterId, topic: TopicId, end: Offset) -> Manifest {
-        self.end = end.clamp(self.start, self.end);
-        let offsets = self.start..self.end;
-        self.objects
-            .retain(|it| it.offsets.start.max(offsets.start) < offsets.end);
-        if let Some(last) = self.objects.last_mut() {
-            last.offsets.end = self.end;
-        }
-        self.epochs.retain(|it| it.1 < offsets.end);
         self.pages.clear();
         self.origins.push(Origin {
             cluster,
             topic,
-            offsets,
+            offsets: self.start..self.end,
         });
-        for origin in &mut self.origins {
-            origin.offsets.end = origin.offsets.end.min(self.end);
-        }
-        self.mark_copied(self.start);
+        self.truncate(end);
         self
     }
 

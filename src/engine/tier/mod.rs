@@ -11,11 +11,13 @@
 //! | An upload continues the manifest only if the log agrees with it | [`Policy::base_for_upload`] |
 //! | An object is deleted only if no later manifest can list it | [`Manifest::names`], [`RemoteLog::has_passed`] |
 
+mod claim;
 mod manifest;
 mod name;
 mod policy;
 mod remote_log;
 
+pub use claim::Claim;
 pub use manifest::{DataObject, Manifest, Origin, Page};
 pub use name::{ObjectKind, ObjectName};
 pub use policy::{LocalLog, Policy, Task};

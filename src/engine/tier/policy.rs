@@ -7,6 +7,8 @@ use crate::metadata::TopicConfig;
 
 /// A compacted log is uploaded again when its backup is this many times as large.
 const BACKUP_GROWTH_MAX: u64 = 2;
+/// It is also uploaded again once per `max.compaction.lag.ms`, but no more often than this: daily, by default.
+const INTERVALS_PER_RENEWAL_MIN: i64 = 24;
 /// A small log may be smaller than the indexes of its objects.
 const OVERHEAD_BYTES: u64 = 64 << 10;
 
@@ -17,7 +19,7 @@ pub struct LocalLog {
     pub start: Offset,
     /// The records below this offset are on disk and committed, and their transactions have ended.
     pub stable_end: Offset,
-    /// Where its active segment begins.
+    /// Where its active segment begins, or where it ends if local retention is waiting for it.
     pub sealed_end: Offset,
     /// The offset that the next record gets.
     pub end: Offset,
@@ -38,6 +40,8 @@ pub enum Task {
     Maintain,
     /// Gives up the manifest of a topic that is neither tiered nor backed up any more.
     Discard,
+    /// Compares a suspect pointer with the bucket.
+    Reconcile,
 }
 
 /// The rules for one topic, at one moment.
@@ -49,7 +53,7 @@ pub struct Policy<'a> {
     pub key: Option<KeyId>,
     /// Whether the node makes backups.
     pub backs_up: bool,
-    /// Whether any node does.
+    /// Whether any node does, or has done lately.
     pub keeps_backups: bool,
     /// How long a record may wait for its upload.
     pub interval_ms: i64,
@@ -81,7 +85,7 @@ impl Policy<'_> {
 
     /// Whether a backup needs all stable records now, whatever `remote.copy.lag.*` says.
     pub fn is_backup_due(&self, remote: &RemoteLog) -> bool {
-        self.backs_up && self.is_older_than(self.interval_ms, remote)
+        self.backs_up && self.is_overdue(remote)
     }
 
     /// `None` if the bucket is up to date.
@@ -93,6 +97,9 @@ impl Policy<'_> {
         let is_restored = backup.is_some_and(|it| !it.origins.is_empty());
         if local.end < remote.end() && (backup.is_none() || self.backs_up || is_restored) {
             return backup.map(|_| Task::Download);
+        }
+        if remote.is_suspect {
+            return (local.stable_end >= remote.end()).then_some(Task::Reconcile);
         }
         let is_needed = is_restored && local.stable_end < remote.end();
         if backup.is_some()
@@ -131,16 +138,16 @@ impl Policy<'_> {
         {
             return local.stable_end >= end;
         }
-        let local_ms = self.config.tier.and_then(|it| it.local_retention.ms);
-        let wait_ms = local_ms.into_iter().fold(self.interval_ms, i64::min);
+
         let has_segment = local.sealed_end.max(local.start) > end;
-        local.stable_end > end && (has_segment || self.is_older_than(wait_ms, remote))
+        local.stable_end > end && (has_segment || self.is_overdue(remote))
     }
 
-    fn is_older_than(&self, age_ms: i64, remote: &RemoteLog) -> bool {
+    fn is_overdue(&self, remote: &RemoteLog) -> bool {
         // After a change of the clock, the time may be in the future.
-        let is_old =
-            |time: Timestamp| time < self.requested_at || (self.now - time).abs() >= age_ms;
+        let is_old = |time: Timestamp| {
+            time < self.requested_at || (self.now - time).abs() >= self.interval_ms
+        };
         remote
             .manifest
             .as_ref()
@@ -149,10 +156,16 @@ impl Policy<'_> {
 
     /// Whether a backup has to be replaced as a whole.
     fn is_obsolete(&self, manifest: &ManifestSummary, local: &LocalLog) -> bool {
-        let is_bloated = self.config.cleanup_policy.compacts()
-            && manifest.bytes > BACKUP_GROWTH_MAX * local.bytes + OVERHEAD_BYTES;
+        let is_bloated = manifest.bytes > BACKUP_GROWTH_MAX * local.bytes + OVERHEAD_BYTES;
+        // Values that must leave the log in time must leave its backup too.
+        let period_ms = self
+            .config
+            .max_compaction_lag_ms
+            .max(self.interval_ms.saturating_mul(INTERVALS_PER_RENEWAL_MIN));
+        let is_stale = manifest.complete_at.0 / period_ms < self.now.0 / period_ms;
+        let is_compacted = self.config.cleanup_policy.compacts() && (is_bloated || is_stale);
         manifest.purpose == Purpose::Backup
-            && (is_bloated || manifest.key != self.key || !manifest.origins.is_empty())
+            && (is_compacted || manifest.key != self.key || !manifest.origins.is_empty())
     }
 
     /// The manifest to which an upload adds its objects. `committed` is `None` unless the log continues it.

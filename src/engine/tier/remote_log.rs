@@ -17,6 +17,8 @@ pub struct RemoteLog {
     pub deleted_to: Offset,
     /// Where the partition ended when it was restored, if it was.
     pub restored_to: Option<Offset>,
+    /// Whether the leader has to compare it with the bucket. Until then nothing is garbage.
+    pub is_suspect: bool,
 }
 
 /// Why records are uploaded.
@@ -79,6 +81,7 @@ impl RemoteLog {
         manifest: None,
         deleted_to: Offset::ZERO,
         restored_to: None,
+        is_suspect: false,
     };
 
     /// The manifest, if clients read from it.
@@ -109,7 +112,9 @@ impl RemoteLog {
 
     /// Whether it is too late to commit this object. Then it is garbage unless the manifest needs it.
     pub fn has_passed(&self, name: ObjectName) -> bool {
-        name.sequence <= self.sequence && self.manifest.as_ref().is_none_or(|it| it.name != name)
+        !self.is_suspect
+            && name.sequence <= self.sequence
+            && self.manifest.as_ref().is_none_or(|it| it.name != name)
     }
 
     /// Whether the log has another record where the manifest ends.

@@ -21,6 +21,8 @@ pub struct Request {
     pub skipped_topics: Vec<String>,
     /// Each partition ends before its first batch with a later timestamp; -1 for no limit.
     pub until: Timestamp,
+    /// Whether the topics get unlimited retention in place of their own.
+    pub keep_expired: bool,
 }
 
 /// The body of the response.
@@ -38,4 +40,6 @@ pub struct Response {
     pub remaining_topics: u64,
     /// What the operator should know about those topics.
     pub warnings: Vec<String>,
+    /// The largest timestamp in those that aren't internal; -1 if they have no records.
+    pub newest_timestamp: Timestamp,
 }

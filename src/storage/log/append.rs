@@ -148,7 +148,7 @@ impl Log {
         let mut staged = StagedBatches::default();
         let mut next = self.end_offset;
         for (index, batch) in batches.iter().enumerate() {
-            let duplicate = match self.admit(batch.header(), next, epoch) {
+            let duplicate = match self.admit(batch, next, epoch) {
                 Ok(duplicate) => duplicate,
                 Err(refusal) => {
                     if refusal == AppendError::TooManyTransactions {
@@ -188,12 +188,14 @@ impl Log {
     /// Checks whether a batch may be appended at `next`. Returns its place if it is a duplicate.
     fn admit(
         &self,
-        header: &BatchHeader,
+        batch: &Batch,
         next: Offset,
         epoch: LeaderEpoch,
     ) -> Result<Option<AppendedBatch>, AppendError> {
+        let header = batch.header();
         self.check_leader_epoch(epoch)?;
-        if header.size() as u64 > self.config.segment_bytes {
+        // The original of a copy may have been written while segments were larger.
+        if header.size() as u64 > self.config.segment_bytes && !batch.is_copy() {
             return Err(AppendError::TooLarge {
                 size: header.size() as u64,
                 segment_bytes: self.config.segment_bytes,

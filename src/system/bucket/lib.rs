@@ -6,6 +6,7 @@ mod transport;
 
 use std::error::Error;
 use std::ops::Range;
+use std::os::unix::fs::DirBuilderExt;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::{fs, io};
@@ -84,6 +85,20 @@ impl Bucket {
         })
     }
 
+    /// In a directory, creates a folder that other users of the machine can't read.
+    pub async fn create_private(&self, folder: &str) -> Result<()> {
+        let create = |path| {
+            fs::DirBuilder::new()
+                .recursive(true)
+                .mode(0o700)
+                .create(path)
+        };
+        match &self.directory {
+            Some(directory) => on_disk("create", directory.join(folder), create).await,
+            None => Ok(()),
+        }
+    }
+
     /// Writes an object, which appears whole or not at all.
     pub async fn put(&self, path: &str, contents: Bytes) -> Result<()> {
         let written = self.store.put(&path.into(), contents.into()).await;
@@ -103,12 +118,12 @@ impl Bucket {
         read.await.map_err(missing_or_unavailable("read", path))
     }
 
-    /// Copies an object within the store.
+    /// Copies an object: within the store if that works. Not every store can copy, and not every file system has hard links.
     pub async fn copy(&self, from: &str, to: &str) -> Result<()> {
-        self.store
-            .copy(&from.into(), &to.into())
-            .await
-            .map_err(missing_or_unavailable("copy", from))
+        match self.store.copy(&from.into(), &to.into()).await {
+            Ok(()) => Ok(()),
+            Err(_) => self.put(to, self.get(from, None).await?).await,
+        }
     }
 
     /// The names and sizes of the objects directly in a folder. In a directory they include unfinished files, whose names

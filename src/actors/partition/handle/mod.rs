@@ -14,7 +14,7 @@ use super::follower::{PartitionFollower, Pushed};
 use super::gate::{Delivery, Gate, Position};
 use super::leader::{
     AppendMarker, AwaitAcknowledged, DeleteRecords, Deleted, FollowerReplied, PartitionLeader,
-    ReadStable, StableRead, Survey, SurveyLog,
+    ReadStable, RestoreMarker, StableRead, Survey, SurveyLog,
 };
 use super::log_leases::LogLease;
 use super::messages::{
@@ -199,7 +199,7 @@ impl PartitionHandle {
     }
 
     /// Answers like [`Self::read`], but wakes nothing, if the offset is below the start of the local log.
-    pub(crate) fn read_before_start(&self, read: &Read) -> Option<ReadReply> {
+    pub(crate) fn read_before_start(&self, read: &mut Read) -> Option<ReadReply> {
         let may_answer = self.role()? == Role::Leader || read.rack.is_some();
         may_answer.then(|| self.0.read_watch.read_before_start(read))?
     }
@@ -220,6 +220,12 @@ impl PartitionHandle {
         self.mark_used();
         let found = self.ask_leader(ask).await;
         found.unwrap_or_else(|why| Err(self.refusal(why, RETRY_READ)))
+    }
+
+    /// Asks the leader.
+    pub(crate) async fn restore_marker(&self, ask: RestoreMarker) -> Result<(), Refusal> {
+        let done = self.ask_leader(ask).await;
+        done.unwrap_or_else(|why| Err(self.refusal(why, RETRY_READ)))
     }
 
     /// The producers that this replica remembers, in either role.

@@ -56,6 +56,7 @@ pub use acknowledged::AwaitAcknowledged;
 pub use delete_records::{DeleteRecords, Deleted};
 pub use isr::{IsrProposer, Metadata};
 pub(super) use locate::{found_at, NOTHING_FOUND};
+pub use recovery::RestoreMarker;
 pub use replicate::FollowerReplied;
 pub use transactions::{AppendMarker, MarkerRequest, TransactionVerifier};
 pub use uploads::{ReadStable, StableRead, Survey, SurveyLog};

@@ -7,8 +7,19 @@ use super::PartitionLeader;
 use crate::partition::log_epochs::LogEpochs;
 use crate::partition::log_keeper::run_blocking;
 use klamm_engine::tier::Recovery;
-use klamm_model::{ErrorCode, LeaderEpoch, Offset, Refusal, Timestamp, Uptime};
+use klamm_model::{
+    ErrorCode, LeaderEpoch, Marker, Offset, Refusal, Timestamp, TransactionVersion, Uptime,
+};
 use klamm_storage::log::LogError;
+
+/// Appends a backup's marker for a transaction that is still open in the log. Its coordinator has long finished.
+#[derive(Message)]
+#[rtype(result = "Result<(), Refusal>")]
+pub struct RestoreMarker {
+    pub epoch: LeaderEpoch,
+    pub offset: Offset,
+    pub marker: Marker,
+}
 
 impl PartitionLeader {
     pub(super) fn needed_recovery(&self) -> Option<Recovery> {
@@ -63,5 +74,29 @@ impl PartitionLeader {
         self.update_high_watermark();
         self.recover(context);
         self.push_all(context);
+    }
+}
+
+impl Handler<RestoreMarker> for PartitionLeader {
+    type Result = Result<(), Refusal>;
+
+    fn handle(&mut self, ask: RestoreMarker, context: &mut Self::Context) -> Self::Result {
+        self.replica.check_epoch(ask.epoch)?;
+        let log = &mut self.keeper.log;
+        if self.recovery != Some(Recovery::Download) || log.end_offset() != ask.offset {
+            return Err(ErrorCode::NotLeaderOrFollower.into());
+        }
+        let appended = log.append_marker(
+            &ask.marker,
+            TransactionVersion::V1,
+            ask.epoch,
+            Timestamp::now(),
+        );
+        let appended = appended.map_err(|error| self.append_failed(&error, context))?;
+        let appended = appended.map_err(|error| Refusal::new(error.code(), error.to_string()))?;
+        let released = self.replica.appended(appended.next_offset, Uptime::now());
+        self.release(released);
+        self.commit_appended(context);
+        Ok(())
     }
 }

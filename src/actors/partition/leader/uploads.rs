@@ -67,6 +67,11 @@ impl PartitionLeader {
         );
         self.gauges
             .set_backlog(remote.end(), log.bytes_from(remote.end()));
+        let expired = self.keeper.tiering.config.tier.and_then(|it| {
+            log.expired_to(it.local_retention, log.end_offset(), now)
+                .ok()?
+        });
+        self.gauges.set_expired_to(expired.unwrap_or_default());
         let newest = remote
             .tier()
             .filter(|it| it.end > remote.deleted_to)

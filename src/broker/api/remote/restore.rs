@@ -13,7 +13,7 @@ pub async fn answer(replicas: &Replicas, request: Request, session: &Session) ->
         [ChangeEvent::new("restore", json!({ "cluster": cluster, "topic": topic, "new_name": new_name, "until": request.until }))]
     });
     let mut audited = audited.saved().await;
-    let restored = Box::pin(replicas.tiers.restore(&request)).await;
+    let restored = replicas.tiers.restore(request).await;
     audited.finish(
         restored
             .as_ref()

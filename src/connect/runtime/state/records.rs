@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `{"type":"connector","name":…}` | [`Connector`] |
 //! | `{"type":"task","connector":…,"number":…}` | [`Task`](super::Task) |
-//! | `{"type":"worker","node":…}` | [`Worker`](super::Worker) |
+//! | `{"type":"worker","node":…}` | [`Worker`] |
 //! | `{"type":"topics","connector":…}` | `{"topics":[…]}` |
 //!
 //! Other types and fields are ignored, so later releases can add some. Compaction compares keys as bytes: the way in which
@@ -16,7 +16,7 @@ use std::sync::Arc;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::{Connector, State, Target, TaskId};
+use super::{Connector, State, Target, TaskId, Worker};
 use crate::limits::APPEND_BYTES_MAX;
 use klamm_model::BrokerId;
 
@@ -99,13 +99,19 @@ impl State {
 /// The value with which a record is restored from a backup, if it is another. Connectors come back stopped, since the original
 /// ones may still be running, and other systems may be ahead of their offsets.
 pub fn restored_connector(key: &[u8], value: &[u8]) -> Option<Vec<u8>> {
-    let Key::Connector { .. } = serde_json::from_slice(key).ok()? else {
-        return None;
-    };
-    Some(to_json(&Connector {
-        target: Target::Stopped,
-        ..serde_json::from_slice(value).ok()?
-    }))
+    Some(match serde_json::from_slice(key).ok()? {
+        Key::Connector { .. } => to_json(&Connector {
+            target: Target::Stopped,
+            ..serde_json::from_slice(value).ok()?
+        }),
+        // The versions of the new cluster's metadata begin again.
+        Key::Worker { .. } => to_json(&Worker {
+            is_alive: false,
+            as_of: 0,
+            ..serde_json::from_slice(value).ok()?
+        }),
+        _ => return None,
+    })
 }
 
 fn parse<V: DeserializeOwned>(value: Option<&[u8]>) -> serde_json::Result<Option<V>> {

@@ -42,6 +42,9 @@ struct Common {
     /// End each partition before its first batch with a later timestamp, such as 2027-01-31T09:30:00Z
     #[arg(long, value_name = "TIME", value_parser = units::time)]
     until: Option<Timestamp>,
+    /// Give the topics unlimited retention, so that the records of an old backup don't expire at once
+    #[arg(long)]
+    keep_expired: bool,
     #[command(flatten)]
     patience: Patience,
     #[command(flatten)]
@@ -78,8 +81,11 @@ async fn restore(mut request: Request, args: Common) -> Result<(), CliError> {
         .pop()
         .ok_or_else(|| CliError::failed("no broker is active"))?;
     (request.cluster_id, request.until) = (args.cluster, args.until.unwrap_or(Timestamp::NONE));
+    request.keep_expired = args.keep_expired;
+    let mut newest = Timestamp::NONE;
     let mut response = loop {
         let response = admin.restore(broker, &request).await?;
+        newest = newest.max(response.newest_timestamp);
         response.warnings.iter().for_each(|it| warn(it));
         if response.remaining_topics == 0 {
             break response;
@@ -95,6 +101,12 @@ async fn restore(mut request: Request, args: Common) -> Result<(), CliError> {
     let status = await_readable(&admin, topic.as_deref(), args.patience).await?;
     if status.partitions.iter().any(|it| it.borrowed_offsets > 0) {
         inform("keep the original's objects until `klamm backup status` no longer mentions them");
+    }
+    if newest != Timestamp::NONE && args.until.is_none() {
+        let age = units::age((Timestamp::now() - newest).max(0));
+        inform(&format!(
+            "each partition ends with its last upload; the newest record is {age} old"
+        ));
     }
     let restored = topic.unwrap_or_else(|| partitions(status.partitions.len()));
     print(&format!(

@@ -5,7 +5,10 @@ mod settings;
 use std::env;
 use std::path::{absolute, Path, PathBuf};
 
-use klamm_config::{Config, ConfigError, Host, Listener, Secret, Settings, GENERATED_SECRET_FILE};
+use klamm_config::{
+    BucketUrl, Config, ConfigError, CredentialSource, Host, Listener, Remote, Secret, Settings,
+    GENERATED_SECRET_FILE,
+};
 use klamm_model::plural;
 use klamm_node::{request_invitation, Invitation};
 
@@ -129,6 +132,7 @@ fn write_config(args: &Args) -> Result<PathBuf, CliError> {
     }
     secret_file::write(&file, &text)?;
     print(&format!("node {id} has its config in {}", file.display()))?;
+    warn_of_bucket(&config.remote);
     if settings.contains_key("tls.certificate_file") && !args.no_start {
         return Err(CliError::failed(format!(
             "the cluster uses TLS, so the node needs a certificate first: run `klamm security certificate --host {} \
@@ -143,6 +147,28 @@ fn write_config(args: &Args) -> Result<PathBuf, CliError> {
         file.display()
     ));
     Ok(file)
+}
+
+/// An invitation carries neither the store's secret nor any files.
+fn warn_of_bucket(remote: &Remote) {
+    if remote.credentials == Some(CredentialSource::Static) {
+        warn("the config lacks remote.secret_access_key: add it, or set KLAMM_REMOTE__SECRET_ACCESS_KEY");
+    }
+    let files = [
+        &remote.backup_key_file,
+        &remote.credentials_file,
+        &remote.ca_file,
+    ];
+    let mut paths = Vec::from_iter(files.into_iter().filter_map(Option::as_deref));
+    if let Ok(Some(BucketUrl::Directory(path))) = remote.bucket_url() {
+        paths.push(path);
+    }
+    for path in paths.iter().filter(|it| it.is_relative() || !it.exists()) {
+        warn(&format!(
+            "[remote] names {}, which must be the same here as on the other nodes",
+            path.display()
+        ));
+    }
 }
 
 /// More nodes don't make a topic safer by themselves.

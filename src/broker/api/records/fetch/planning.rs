@@ -212,7 +212,8 @@ async fn reads_everything(plan: &PlannedRead) -> bool {
     plan.reaches_end() && readable.total <= plan.bytes_max().max(readable.first_batch)
 }
 
-/// Whether the response can be sent. Errors are reported at once, and so are records of a closed segment. A request
+/// Whether the response can be sent. Errors are reported at once, and so are records of a closed segment or
+/// the bucket. A request
 /// without partitions never waits: Java clients end their session with one. The bucket's errors wait, so that clients don't spin.
 async fn is_enough(found: &[PlanResult], bytes_min: usize) -> bool {
     let is_served_here = |found: &PlanResult| {
@@ -226,7 +227,9 @@ async fn is_enough(found: &[PlanResult], bytes_min: usize) -> bool {
     let plans = Vec::from_iter(plans(found));
     if found.is_empty()
         || !found.iter().all(is_served_here)
-        || !plans.iter().all(|plan| plan.reaches_end())
+        || plans
+            .iter()
+            .any(|plan| !plan.reaches_end() || (plan.is_download() && !plan.is_empty()))
     {
         return true;
     }
