@@ -152,7 +152,7 @@ fn write_config(args: &Args) -> Result<PathBuf, CliError> {
 /// An invitation carries neither the store's secret nor any files.
 fn warn_of_bucket(remote: &Remote) {
     if remote.credentials == Some(CredentialSource::Static) {
-        warn("the config lacks remote.secret_access_key: add it, or set KLAMM_REMOTE__SECRET_ACCESS_KEY");
+        warn("the config lacks remote.secret_access_key: add it, or set KLAMM__REMOTE__SECRET_ACCESS_KEY");
     }
     let files = [
         &remote.backup_key_file,
