@@ -58,7 +58,7 @@
 //!
 //! In [`growth`] two more nodes join, the balancer moves the replicas, and the voters change, during the same faults.
 //! In [`repair`] records are damaged on all nodes.
-//! [`transactions`] is a second simulator, with its own cores and invariants.
+//! [`transactions`] and [`tiering`] are further simulators, with their own cores and invariants.
 #![cfg(feature = "broker")]
 
 mod control;
@@ -72,6 +72,7 @@ mod records;
 mod repair;
 mod rules;
 mod sleep;
+mod tiering;
 mod transactions;
 mod truth;
 mod world;
