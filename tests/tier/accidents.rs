@@ -1,0 +1,131 @@
+//! Mistakes of operators that must not cost the records in the bucket.
+
+use std::fs;
+
+use klamm_harness::batches::batch;
+use klamm_harness::damage::Backup;
+
+use crate::brokers::{Brokers, SCRUBS};
+use crate::bucket::{name_of, Bucket};
+use crate::poll;
+use crate::topic::*;
+
+/// Replaces the only node's data with a copy of a data directory.
+fn start_from(copy: &Backup, brokers: &mut Brokers) {
+    let (node, dir) = (brokers.node(1), copy.restore_elsewhere());
+    node.kill();
+    node.wipe();
+    fs::rename(dir.path(), node.data_dir()).unwrap();
+    node.restart();
+}
+
+fn stop_and_copy(brokers: &mut Brokers) -> Backup {
+    brokers.node(1).stop();
+    Backup::of(brokers.node(1).data_dir())
+}
+
+#[test]
+fn a_copy_of_the_cluster_leaves_the_bucket_to_the_original() {
+    let bucket = Bucket::new();
+    let [mut original, mut clone] = [(); 2].map(|()| bucket.start(1, &[SCRUBS]));
+    let topic = original.create_tiered("events", "");
+    topic.write_cold(0..10);
+    let copy = stop_and_copy(&mut original);
+    original.node(1).restart();
+    topic.write_cold(10..20);
+    let objects = bucket.objects(&topic, ".data");
+
+    start_from(&copy, &mut clone);
+    let cloned = Topic::of(&clone, "events");
+    cloned.write(10..15, old);
+    clone.await_problem("a copy or a later state of this cluster");
+    clone.await_retention(1);
+    assert_eq!(
+        (cloned.offset(LOCAL_START), bucket.objects(&topic, ".data")),
+        (10, objects)
+    );
+    topic.write_cold(20..30);
+    topic.assert_has(0..30);
+}
+
+#[test]
+fn after_a_return_to_older_disks_the_new_history_is_kept_and_backed_up() {
+    let bucket = Bucket::new();
+    let mut brokers = bucket.start_with_backups(1, &[]);
+    let topics = [
+        brokers.create_tiered("events", ""),
+        brokers.create("orders", ""),
+    ];
+    topics[0].write_cold(0..10);
+    topics[1].write_objects(0..10);
+    let copy = stop_and_copy(&mut brokers);
+    brokers.node(1).restart();
+    brokers.create("abandoned", "");
+    for topic in topics.iter().cycle().take(8) {
+        topic.append(batch(&["abandoned"; 10]));
+        topic.await_uploaded();
+    }
+    brokers.run("backup now");
+    poll(
+        || bucket.objects(&topics[0], ".manifest"),
+        |it| it.len() == 1,
+    );
+
+    start_from(&copy, &mut brokers);
+    topics.iter().for_each(|it| it.write(10..20, old));
+    let claim = bucket
+        .files()
+        .into_iter()
+        .find(|it| name_of(it).ends_with(".claim"))
+        .unwrap();
+    brokers.await_problem(name_of(&claim));
+    fs::remove_file(claim).unwrap();
+    topics[0].write_cold(20..30);
+    topics[1].write_objects(20..30);
+    topics.iter().for_each(|it| it.assert_has(0..30));
+    brokers.await_no_problem();
+    brokers.run("backup now");
+    brokers.kill_all();
+
+    let restored = bucket.start_with_backups(1, &[]);
+    restored.run("cluster restore");
+    assert!(!restored.run("topic list").contains("abandoned"));
+    topics
+        .iter()
+        .for_each(|it| Topic::of(&restored, it.name).assert_has(0..30));
+}
+
+#[test]
+fn an_upload_into_an_empty_mount_point_does_not_count() {
+    let (bucket, elsewhere) = (Bucket::new(), Bucket::new());
+    let mut brokers = bucket.start(1, &[]);
+    let topic = brokers.create_tiered("events", "");
+    topic.write_cold(0..10);
+    bucket.while_replaced_by(elsewhere.url.as_ref(), || {
+        topic.write(10..20, old);
+        brokers.await_problem("isn't the cluster's bucket");
+        assert_eq!(topic.offset(FIRST_PENDING), 10);
+    });
+    topic.await_offset(LOCAL_START, 20);
+    brokers.node(1).kill_and_restart();
+    topic.assert_has(0..20);
+}
+
+#[test]
+fn a_start_without_the_key_keeps_the_backup() {
+    let bucket = Bucket::new();
+    let mut with_key = bucket.start_with_backups(1, &[]);
+    with_key.create("orders", "").write_recent(0..10);
+    with_key.run("backup now");
+    let mut without_key = bucket.start(1, &[SCRUBS]);
+    start_from(&stop_and_copy(&mut with_key), &mut without_key);
+    // Another topic shows that garbage has been collected.
+    let witness = without_key.create_tiered("witness", "");
+    witness.write_cold(0..20);
+    poll(|| bucket.objects(&witness, ".manifest"), |it| it.len() == 1);
+    without_key.kill_all();
+
+    let restored = bucket.start_with_backups(1, &[]);
+    restored.run("topic restore orders");
+    Topic::of(&restored, "orders").assert_has(0..10);
+}

@@ -1,0 +1,177 @@
+//! [`Brokers`]: a cluster that uploads and deletes without delay, and its command line.
+
+use std::fs;
+use std::ops::{Deref, DerefMut};
+use std::time::Duration;
+
+use klamm::model::{BrokerId, TransactionVersion};
+use klamm::protocol::create_topics;
+use klamm_harness::raw_cluster::RawCluster;
+use klamm_harness::raw_producer::{RawProducer, STATE_PARTITIONS};
+use klamm_harness::requests::create_request;
+use klamm_harness::wire::Wire;
+use klamm_harness::{Cluster, Connect, Node};
+use serde_json::json;
+
+use crate::topic::{old, Topic, START};
+use crate::{poll, Output, PROBLEMS};
+
+pub const UPLOAD_INTERVAL: &str = "KLAMM__REMOTE__UPLOAD_INTERVAL_MS";
+pub const SCRUBS: (&str, &str) = ("KLAMM__REMOTE__SCRUB_INTERVAL_MS", "200");
+pub const SLEEPS: (&str, &str) = ("KLAMM__LOG__SLEEP_AFTER_MS", "200");
+
+const COMMON: [(&str, &str); 4] = [
+    (UPLOAD_INTERVAL, "100"),
+    ("KLAMM__REMOTE__GARBAGE_DELAY_MS", "200"),
+    ("KLAMM__LOG__RETENTION_CHECK_INTERVAL_MS", "100"),
+    (STATE_PARTITIONS, "1"),
+];
+
+pub struct Brokers(Cluster);
+
+impl Brokers {
+    /// Returns when all nodes have reached the bucket.
+    pub fn start(nodes: usize, settings: &[(&str, &str)]) -> Brokers {
+        let settings = [&COMMON, settings].concat();
+        let cluster = match nodes {
+            1 => Cluster::start_single(&settings),
+            _ => Cluster::start_with(nodes, |_, _, address| address.into(), &settings),
+        };
+        let brokers = Brokers(cluster.when_active());
+        poll(|| brokers.refusal_of_tiering(), Option::is_none);
+        brokers
+    }
+
+    /// Why no tiered topic could be created now.
+    pub fn refusal_of_tiering(&self) -> Option<String> {
+        let mut request = create_request("probe", 1, &[("remote.storage.enable", "true")]);
+        request.validate_only = true;
+        let result = self
+            .wire(1)
+            .call::<create_topics::Api>(&request)
+            .topics
+            .remove(0);
+        (!result.error_code.is_ok()).then(|| format!("{result:?}"))
+    }
+
+    /// A connection to a node's native listener.
+    pub fn wire(&self, node: i32) -> Wire {
+        Wire::connect(self.nodes()[node as usize - 1].address.parse().unwrap()).unwrap()
+    }
+
+    pub fn try_run(&self, line: &str) -> Output {
+        Output::of(Connect::of_cluster(self).klamm(&[]), line)
+    }
+
+    #[track_caller]
+    pub fn run(&self, line: &str) -> String {
+        let output = self.try_run(line);
+        output.expect(0, "");
+        output.text
+    }
+
+    /// The options are those of `klamm topic create`.
+    #[track_caller]
+    pub fn create(&self, name: &'static str, options: &str) -> Topic {
+        self.run(&format!("topic create {name} -c retention.ms=-1 {options}"));
+        Topic::of(self, name)
+    }
+
+    /// Its replicas keep what [`Topic::write_recent`] writes, and delete older records once they are uploaded.
+    #[track_caller]
+    pub fn create_tiered(&self, name: &'static str, options: &str) -> Topic {
+        self.create(
+            name,
+            &format!("-c remote.storage.enable=true -c local.retention.ms=1d {options}"),
+        )
+    }
+
+    /// Makes the leader delete all of its records, however recent they are.
+    pub fn evict(&self, topic: &Topic) {
+        self.run(&format!(
+            "topic alter {} -c local.retention.bytes=0",
+            topic.name
+        ));
+        topic.await_state(|it| it.local_start == it.end);
+        self.run(&format!(
+            "topic alter {} --default local.retention.bytes",
+            topic.name
+        ));
+    }
+
+    /// Gives the topic these replicas, and waits until they are in sync.
+    pub fn reassign(&self, topic: &Topic, replicas: &[i32]) {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let partition = json!({"topic": topic.name, "partition": 0, "replicas": replicas});
+        fs::write(
+            &file,
+            json!({"version": 1, "partitions": [partition]}).to_string(),
+        )
+        .unwrap();
+        self.run(&format!(
+            "topic reassign execute --file {}",
+            file.path().display()
+        ));
+        self.await_replicas(topic, replicas);
+    }
+
+    pub fn await_replicas(&self, topic: &Topic, replicas: &[i32]) {
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build();
+        runtime
+            .unwrap()
+            .block_on(self.0.await_replicas(topic.name, replicas));
+    }
+
+    /// Returns when retention has run on this node.
+    pub fn await_retention(&self, node: i32) {
+        self.run(&format!("topic create witness --replicas {node}"));
+        let witness = Topic::of(self, "witness");
+        for end in [1, 2] {
+            witness.write(end - 1..end, old);
+            witness.await_offset(START, end);
+        }
+    }
+
+    pub fn producer(&self, transactional_id: &str) -> RawProducer {
+        RawProducer::init(
+            &RawCluster::of(self),
+            transactional_id,
+            TransactionVersion::V2,
+            Duration::from_secs(600),
+        )
+    }
+
+    /// Waits until `klamm backup status` fails, and says this.
+    #[track_caller]
+    pub fn await_problem(&self, text: &str) {
+        poll(
+            || self.try_run("backup status"),
+            |it| it.code == PROBLEMS && it.text.contains(text),
+        );
+    }
+
+    #[track_caller]
+    pub fn await_no_problem(&self) {
+        poll(|| self.try_run("backup status"), |it| it.code == 0);
+    }
+
+    pub fn node(&mut self, id: i32) -> &mut Node {
+        self.0.node(BrokerId(id))
+    }
+}
+
+impl Deref for Brokers {
+    type Target = Cluster;
+
+    fn deref(&self) -> &Cluster {
+        &self.0
+    }
+}
+
+impl DerefMut for Brokers {
+    fn deref_mut(&mut self) -> &mut Cluster {
+        &mut self.0
+    }
+}

@@ -1,0 +1,97 @@
+//! Missing and damaged objects are errors. No reader skips them, and operators get their names.
+
+use klamm::model::{BrokerId, ErrorCode, Timestamp};
+use klamm_harness::damage::{Backup, Damage};
+
+use crate::brokers::SCRUBS;
+use crate::bucket::{name_of, Bucket};
+use crate::topic::*;
+use crate::{poll, PROBLEMS};
+
+#[test]
+fn reads_fail_until_the_object_is_repaired() {
+    let bucket = Bucket::new();
+    let mut brokers = bucket.start_with_backups(1, &[]);
+    let cases = [
+        ("missing", ".data", Damage::MissingFile),
+        ("flipped", ".data", Damage::FlippedBit),
+        ("truncated", ".data", Damage::LostTail),
+        ("missing-manifest", ".manifest", Damage::MissingFile),
+        ("flipped-manifest", ".manifest", Damage::FlippedBit),
+    ];
+    let cases = cases.map(|(name, kind, damage)| {
+        let topic = brokers.create_tiered(name, "");
+        topic.write_cold(0..20);
+        topic.write_recent(20..30);
+        (topic, kind, damage)
+    });
+    brokers.run("backup now");
+    for (topic, ..) in &cases {
+        poll(|| bucket.objects(topic, ".manifest"), |it| it.len() == 1);
+    }
+    brokers.node(1).stop();
+    bucket.verify().expect(0, "intact");
+    let damaged = cases.map(|(topic, kind, damage)| {
+        let object = bucket.objects(&topic, kind).remove(0);
+        let intact = Backup::of(&object);
+        damage
+            .apply(&object, object.metadata().unwrap().len() / 2)
+            .unwrap();
+        (topic, object, intact)
+    });
+    let verified = bucket.verify();
+    brokers.node(1).restart();
+    for (topic, object, intact) in damaged {
+        verified.expect(PROBLEMS, name_of(&object));
+        let data = topic.fetch(0);
+        assert_eq!(
+            (data.error_code, offsets(&data)),
+            (ErrorCode::KafkaStorageError, vec![]),
+            "{}",
+            topic.name
+        );
+        let found = topic.wire().offset_at(topic.name, Timestamp(old(5)));
+        assert_eq!(
+            found.error_code,
+            ErrorCode::KafkaStorageError,
+            "{}",
+            topic.name
+        );
+        brokers
+            .try_run("backup status")
+            .expect(PROBLEMS, name_of(&object));
+        assert_eq!(offsets(&topic.fetch(20)), Vec::from_iter(20..30));
+        intact.restore();
+        poll(|| topic.fetch(0).error_code, |it| it.is_ok());
+        topic.assert_has(0..30);
+    }
+    assert_eq!(brokers.quarantined(BrokerId(1)), 0);
+}
+
+#[test]
+fn the_scrub_reports_a_lost_object_and_replaces_it_if_it_was_a_backup() {
+    let bucket = Bucket::new();
+    let brokers = bucket.start_with_backups(1, &[SCRUBS]);
+    let (tiered, plain) = (
+        brokers.create_tiered("events", ""),
+        brokers.create("orders", ""),
+    );
+    tiered.write_cold(0..20);
+    plain.write_objects(0..20);
+    let [lost, replaced] = [&tiered, &plain].map(|it| bucket.objects(it, ".data"));
+    for object in [&lost[0], &replaced[0]] {
+        std::fs::remove_file(object).unwrap();
+    }
+    brokers.await_problem(name_of(&lost[0]));
+    brokers
+        .try_run("topic restore events --as copy")
+        .expect(1, name_of(&lost[0]));
+
+    brokers.run("topic delete-records events --before 10 --execute");
+    tiered.assert_has(10..20);
+    poll(|| bucket.files(), |it| !it.contains(&replaced[1]));
+    plain.await_uploaded();
+    brokers.await_no_problem();
+    brokers.run("topic restore orders --as copy");
+    Topic::of(&brokers, "copy").assert_has(0..20);
+}
