@@ -15,6 +15,14 @@ impl Space {
         ((self.total_bytes >> 20) / RESERVE_DIVISOR).min(RESERVE_MIB_MAX)
     }
 
+    /// As records see it.
+    pub fn without_reserve(self) -> Space {
+        Space {
+            usable_bytes: self.usable_bytes.min(self.room_for_records()),
+            ..self
+        }
+    }
+
     /// How many more bytes records may take. A file system that reports no size has no limit.
     pub fn room_for_records(&self) -> u64 {
         match self.reserve_mib() {

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use super::index::{Entry, OffsetEntry, TimeEntry};
 use super::segment::{segment_path, LargestTimestamp, SealedSegment, LOG_SUFFIX, SNAPSHOT_SUFFIX};
+use super::tiering::FirstSnapshot;
 use super::{Log, LogError};
 use crate::checkpoint::CheckpointJob;
 use crate::fs::free_in_background;
@@ -23,7 +24,7 @@ pub struct RemovalJob {
     /// The log's start when the job was created.
     start_offset: Offset,
     /// A snapshot of the producers that is synced first.
-    pub(super) snapshot: Option<PathBuf>,
+    pub(super) snapshot: Option<FirstSnapshot>,
 }
 
 impl RemovalJob {
@@ -42,11 +43,8 @@ impl RemovalJob {
         if self.is_empty() {
             return Ok(());
         }
-        if let Some(path) = &self.snapshot {
-            // The checkpoint syncs its name. A full disk may have had no room for it.
-            let file = self.checkpoint.fs.open(path).ok();
-            file.map_or(Ok(()), |it| it.sync_data())
-                .map_err(LogError::storage("sync", path))?;
+        if let Some(snapshot) = &self.snapshot {
+            snapshot.sync(&*self.checkpoint.fs)?;
         }
         let removed = self.checkpoint.run_and_remove();
         let removed = removed.map_err(|(file, error)| LogError::storage("update", &file)(error))?;

@@ -1,8 +1,36 @@
 //! What a log does differently if its older records are in a bucket.
 
+use std::path::PathBuf;
+
+use super::producer_state::Snapshot;
 use super::segment::{segment_path, SNAPSHOT_SUFFIX};
-use super::{Log, RemovalJob};
+use super::{Log, LogError, RemovalJob};
+use crate::fs::{read_all, replace_file, FileSystem};
 use klamm_model::Offset;
+
+/// The producers' state before a log's first segment.
+#[derive(Debug)]
+pub(super) struct FirstSnapshot {
+    path: PathBuf,
+    /// In case a power loss has taken the file.
+    seed: Option<Vec<u8>>,
+}
+
+impl FirstSnapshot {
+    /// The checkpoint that follows syncs its name.
+    pub fn sync(&self, fs: &dyn FileSystem) -> Result<(), LogError> {
+        let path = &self.path;
+        if read_all(fs, path).is_ok_and(|it| Snapshot::decode(&it).is_some()) {
+            let synced = fs.open(path).and_then(|it| it.sync_data());
+            return synced.map_err(LogError::storage("sync", path));
+        }
+        // A full disk must still be able to delete segments.
+        if let Some(Err(error)) = self.seed.as_ref().map(|it| replace_file(fs, path, it)) {
+            log::warn!("can't write {}: {error}", path.display());
+        }
+        Ok(())
+    }
+}
 
 impl Log {
     /// Where the active segment begins.
@@ -35,6 +63,9 @@ impl Log {
     /// still retrying them.
     pub fn keep_producers(&self, job: &mut RemovalJob) {
         let first = self.sealed.front().map_or(self.active.base, |it| it.base);
-        job.snapshot = Some(segment_path(&self.dir, first, SNAPSHOT_SUFFIX));
+        job.snapshot = Some(FirstSnapshot {
+            path: segment_path(&self.dir, first, SNAPSHOT_SUFFIX),
+            seed: self.seed(first),
+        });
     }
 }

@@ -23,7 +23,7 @@ struct Cut {
     position: u64,
     /// The indexes up to there.
     indexer: Indexer,
-    /// Replaces an empty batch that reaches beyond the requested offset.
+    /// Replaces the empty or deleted part of a batch that reaches beyond the requested offset.
     rest: Option<EmptyBatch>,
 }
 
@@ -131,6 +131,8 @@ impl Log {
         // Checkpoints don't promise anything above the synced offset. So none is needed, which a
         // full disk couldn't take.
         if end < self.synced_offset {
+            // After an unclean election. What is appended next must not count as committed after a crash.
+            self.high_watermark = self.high_watermark.min(offset);
             self.write_checkpoint(self.unsynced.recovery_point(end))?;
         }
         self.invalidate_reads();
@@ -218,10 +220,15 @@ impl Log {
             };
             match scanner.next().map_err(failed)? {
                 Step::Batch { header, .. } if header.last_offset() >= offset => {
-                    let is_within = header.record_count == 0 && end < offset;
-                    let rest = is_within.then(|| EmptyBatch {
+                    // The log must not end below its start, which may be within a batch of records.
+                    let kept_to = if header.record_count == 0 {
+                        offset
+                    } else {
+                        offset.min(self.start_offset)
+                    };
+                    let rest = (end < kept_to).then(|| EmptyBatch {
                         base_offset: end,
-                        last_offset: offset + -1,
+                        last_offset: kept_to + -1,
                         leader_epoch: header.leader_epoch,
                         stamp: ProducerStamp::NONE,
                     });
