@@ -8,7 +8,6 @@ use bytes::Bytes;
 use futures_util::{stream, StreamExt, TryStreamExt};
 use klamm_bucket::{Bucket, BucketError, Result};
 use klamm_config::Remote;
-use klamm_engine::metadata::MetadataImage;
 use klamm_engine::tier::{Claim, DataObject, KeyId, Manifest, ObjectKind, ObjectName};
 use klamm_model::{ClusterId, LeaderEpoch, PartitionId, TopicId};
 use serde::de::DeserializeOwned;
@@ -16,6 +15,7 @@ use serde::Serialize;
 use uuid::Uuid;
 
 use crate::block::{self, BackupKey};
+use crate::Backup;
 
 const PAGES_AT_ONCE: usize = 16;
 
@@ -232,13 +232,13 @@ impl Folder {
     }
 
     /// Writes an encrypted snapshot of the metadata.
-    pub async fn write_snapshot(&self, name: ObjectName, image: &MetadataImage) -> Result<()> {
+    pub async fn write_snapshot(&self, name: ObjectName, backup: &Backup) -> Result<()> {
         let key = self
             .archive
             .key
             .as_deref()
             .expect("only a node with a key makes backups");
-        self.write_value(name, image, Some(key)).await
+        self.write_value(name, backup, Some(key)).await
     }
 
     pub(crate) async fn read_block(

@@ -1,19 +1,24 @@
 //! [`Backup`]: a cluster as its bucket has it. Reading it changes nothing there.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use klamm_engine::metadata::{MetadataImage, METADATA_VERSION};
 use klamm_engine::tier::{Manifest, ObjectKind, ObjectName};
 use klamm_model::{ClusterId, PartitionId, Timestamp};
+use serde::{Deserialize, Serialize};
 
 use crate::{Archive, BucketError, Reader, RemotePartition, Result};
 
 /// A cluster's metadata, by which its partitions are found.
+#[derive(Serialize, Deserialize)]
 pub struct Backup {
     /// The cluster's id.
     pub cluster: ClusterId,
     /// Its partitions may have later manifests than these pointers name.
     pub image: Arc<MetadataImage>,
+    /// What its topics inherit, also from the config files.
+    pub topic_defaults: BTreeMap<String, String>,
 }
 
 impl Archive {
@@ -42,10 +47,10 @@ impl Archive {
                 "it is encrypted, and remote.backup_key_file isn't set",
             )
         })?;
-        let image: Arc<MetadataImage> = folder.read_value(name, None, Some(key)).await?;
-        match image.metadata_version() > METADATA_VERSION {
+        let backup: Backup = folder.read_value(name, None, Some(key)).await?;
+        match backup.image.metadata_version() > METADATA_VERSION {
             true => Err(folder.damaged(name, "it has the metadata version of a later release")),
-            false => Ok(Backup { cluster, image }),
+            false => Ok(Backup { cluster, ..backup }),
         }
     }
 }
@@ -72,6 +77,7 @@ impl Backup {
             .chain(log.manifest.iter().map(|it| &it.name))
             .copied()
             .collect();
+        let has_choice = names.iter().filter(|it| listed.contains_key(it)).count() > 1;
         let latest = names.iter().map(|it| it.sequence).max();
         names.retain(|it| Some(it.sequence) == latest);
         let mut attempts = Vec::new();
@@ -86,7 +92,17 @@ impl Backup {
         };
         // A listing during an upload can have the manifest without the objects before it.
         if found.check_listing(&listed).is_err() {
-            found.check_listing(&folder.list().await?)?;
+            // A request that arrives very late can write a manifest whose objects were collected.
+            let explain = |error| match has_choice {
+                true => folder.damaged(
+                    found.name,
+                    format!("{error}; to restore from an earlier manifest, delete this one"),
+                ),
+                false => error,
+            };
+            found
+                .check_listing(&folder.list().await?)
+                .map_err(explain)?;
         }
         Ok(Some(found))
     }

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use super::job::{Job, Outcome};
 use super::{Result, TierError};
 use klamm_engine::tier::{Manifest, ObjectKind, ObjectName, Purpose, RemoteLog};
-use klamm_remote::{Backup, BucketError};
+use klamm_remote::BucketError;
 
 impl Job<'_> {
     pub fn last_sequence(&self, listed: &BTreeMap<ObjectName, u64>) -> u64 {
@@ -61,10 +61,7 @@ impl Job<'_> {
 
     /// The tiered records of a manifest that the metadata lack, as far as the log doesn't have them.
     async fn later_tier(&self) -> Result<Option<Manifest>> {
-        let backup = Backup {
-            cluster: self.tiers.node.cluster.clone(),
-            image: self.tiers.image(),
-        };
+        let backup = self.tiers.own_backup(self.tiers.image());
         let latest = backup.partition(self.reader, self.replica.id()).await?;
         let Some(latest) = latest.filter(|it| it.manifest.purpose == Purpose::Tier) else {
             return Ok(None);

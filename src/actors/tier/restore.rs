@@ -92,10 +92,7 @@ impl Tiers {
                 .is_some_and(|it| find_topic(image, it).is_some()),
         };
         if is_own {
-            return Ok(Backup {
-                cluster: own.clone(),
-                image: image.clone(),
-            });
+            return Ok(self.own_backup(image.clone()));
         }
         let mut others = archive.clusters().await?;
         others.retain(|it| it != own);
@@ -159,6 +156,7 @@ impl Restoration<'_> {
         let Backup {
             cluster,
             image: original,
+            ..
         } = &self.backup;
         let topic = find_topic(original, name).ok_or_else(|| {
             invalid(format!(
@@ -348,7 +346,8 @@ impl Restoration<'_> {
                     .is_some_and(|ms| Timestamp::now() - time > ms)
             })
         {
-            warnings.push(format!("{name} has records beyond its retention.ms, which will be deleted: to keep them, restore with --keep-expired"));
+            warnings.push(format!("{name} has records beyond its retention.ms, which will be deleted: to keep them, delete it and run \
+                 `klamm topic restore {} --cluster {} --keep-expired`", original.id, self.backup.cluster));
         }
         if self.cut_of(original).is_some() && config.cleanup_policy.compacts() {
             warnings.push(format!(
@@ -374,9 +373,8 @@ impl Restoration<'_> {
 
     async fn create_topic(&self, original: &Topic, mut topic: NewTopic) -> Result<RestoredTopic> {
         if InternalTopic::of(original.name.as_str(), original.id).is_none() {
-            let [before, now] = [&self.backup.image, &self.tiers.image()]
-                .map(|it| self.tiers.node.defaults.as_of(it, None));
-            topic.keep_inherited(&before, &now);
+            let defaults = self.tiers.node.defaults.as_of(&self.tiers.image(), None);
+            topic.keep_inherited(&self.backup.topic_defaults, &defaults);
             if self.keeps_expired {
                 topic.keep_forever();
             }

@@ -73,7 +73,7 @@ impl Scheduler<'_> {
             .node
             .log_dir
             .space()
-            .is_ok_and(|it| it.used_percent() >= DISK_PERCENT_MAX);
+            .is_ok_and(|it| it.without_reserve().used_percent() >= DISK_PERCENT_MAX);
         for (_, topic) in tiers.node.partitions.current().topics() {
             let policy = self.policy(&image, topic);
             for replica in tiers.led(&image, topic) {

@@ -1,6 +1,8 @@
 //! The active controller backs up the metadata: soon after a topic or a setting has changed, and otherwise now and then for the
 //! pointers, by which a restore notices a partition whose objects are all gone.
 
+use std::sync::Arc;
+
 use tokio::time::{sleep, Instant};
 
 use super::status::Activity;
@@ -9,7 +11,7 @@ use klamm_engine::metadata::remote::{RemoteCommand, Snapshot};
 use klamm_engine::metadata::MetadataImage;
 use klamm_engine::tier::ObjectKind;
 use klamm_model::{lock, LeaderEpoch, Timestamp};
-use klamm_remote::new_name;
+use klamm_remote::{new_name, Backup};
 
 /// The least time between two snapshots, unless an operator asks: after a change of a topic or setting, and after any other.
 pub const CHANGE_DELAY_MS: u64 = 5_000;
@@ -26,6 +28,15 @@ impl Tiers {
                 false => self.expire_backup(&mut off_since).await,
             };
             self.report(Activity::Snapshot, None, &outcome);
+        }
+    }
+
+    /// This cluster as of an image.
+    pub(super) fn own_backup(&self, image: Arc<MetadataImage>) -> Backup {
+        Backup {
+            cluster: self.node.cluster.clone(),
+            topic_defaults: self.node.defaults.as_of(&image, None).for_topics(),
+            image,
         }
     }
 
@@ -91,9 +102,16 @@ Instant::now() });
         let name = new_name(image.version(), LeaderEpoch(0), ObjectKind::Metadata);
         // Those of another history may have higher numbers.
         let abandoned = folder.list().await?;
-        folder.write_snapshot(name, &image).await?;
+        folder
+            .write_snapshot(name, &self.own_backup(image.clone()))
+            .await?;
         self.commit(RemoteCommand::Snapshot(Snapshot { name, at, key }))
             .await?;
+        if image.remote().snapshot.is_some_and(|it| it.key != key) {
+            log::warn!(
+                "remote.backup_key_file has changed: from now on, a restore needs the new key"
+            );
+        }
         // The previous one stays, for a restore that is reading it.
         let previous = image.remote().snapshot.map(|it| it.name);
         *lock(&self.saved) = Some(image);

@@ -10,8 +10,9 @@ use crate::partition::{LocalTopic, PartitionHandle};
 use klamm_engine::metadata::MetadataImage;
 use klamm_model::{lock, ErrorCode, PartitionId, Timestamp};
 use klamm_protocol::describe_remote::{RemotePartition, Response};
+use klamm_remote::BucketError;
 
-/// No success ends the problem of a read, which may have been at another offset.
+/// How long a failed read is shown.
 const READ_PROBLEM_AGE_MAX: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,6 +33,8 @@ struct Problem {
     text: String,
     seen_at: Instant,
     logged: LogLimiter,
+    /// A successful read says nothing about an object at another offset.
+    outlasts_success: bool,
 }
 
 impl Activity {
@@ -58,6 +61,7 @@ impl Problems {
         use ErrorCode::*;
         let (key, mut problems) = ((partition.map(|it| it.0), activity), lock(&self.0));
         let text = match outcome {
+            Ok(_) if problems.get(&key).is_some_and(|it| it.outlasts_success) => return,
             Ok(_) => return drop(problems.remove(&key)),
             // The log or the metadata have changed meanwhile, and the next attempt goes by that.
             Err(TierError::Refused(it))
@@ -94,6 +98,8 @@ impl Problems {
                 text,
                 seen_at: Instant::now(),
                 logged,
+                outlasts_success: activity == Activity::Read
+                    && !matches!(outcome, Err(TierError::Bucket(BucketError::Unavailable(_)))),
             },
         );
     }
@@ -150,6 +156,13 @@ impl Tiers {
             problems.push(format!(
                 "it doesn't have the same remote.backup_key_file as broker {other}"
             ));
+        }
+        if self.reader.is_some()
+            && !self.backs_up()
+            && !remote.has_backups()
+            && remote.snapshot.is_some()
+        {
+            problems.push("without remote.backup_key_file, the backup will be deleted after remote.delete_delay_ms".into());
         }
         if let (Err(refusal), false) = (self.reader(), partitions.is_empty()) {
             problems.push(refusal.message.to_string());

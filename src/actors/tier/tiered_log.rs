@@ -236,17 +236,33 @@ impl<'a> TieredLog<'a> {
     /// Like [`PartitionHandle::find_epoch_end`]. Without the store, an earlier epoch ends at the local start, which lets its
     /// readers continue.
     pub async fn find_epoch_end(&self, ask: FindEpochEnd) -> Result<Option<EpochEnd>, Refusal> {
-        let (epoch, local) = (ask.leader_epoch, self.replica.find_epoch_end(ask).await?);
-        let is_remote = local.is_some_and(|it| it.end_offset <= self.replica.gauges().log_start());
-        let Some(manifest) = self
-            .remote()
+        let epoch = ask.leader_epoch;
+        let (remote, local_start) = (self.remote(), self.replica.gauges().log_start());
+        let Some(tier) = remote
             .tier()
-            .filter(|it| is_remote && it.last_epoch > Some(epoch))
-            .map(|it| it.name)
+            .filter(|it| epoch >= LeaderEpoch(0) && it.last_epoch > Some(epoch))
         else {
-            return Ok(local);
+            return self.replica.find_epoch_end(ask).await;
         };
-        let partition = timeout(EPOCH_WAIT, Box::pin(self.open(manifest)))
+        let local = if tier.end <= local_start {
+            // This only checks the current epoch, for which a sleeping leader needn't wake up.
+            self.replica
+                .find_epoch_end(FindEpochEnd {
+                    leader_epoch: LeaderEpoch::NONE,
+                    ..ask
+                })
+                .await?;
+            Some(EpochEnd {
+                leader_epoch: epoch,
+                end_offset: local_start,
+            })
+        } else {
+            self.replica.find_epoch_end(ask).await?
+        };
+        if local.is_none_or(|it| it.end_offset > self.replica.gauges().log_start()) {
+            return Ok(local);
+        }
+        let partition = timeout(EPOCH_WAIT, Box::pin(self.open(tier.name)))
             .await
             .ok()
             .and_then(Result::ok);
@@ -319,13 +335,10 @@ impl<'a> TieredLog<'a> {
 
     /// Kafka's responses have no room for the object's name, so operators get it.
     fn reported<T>(&self, outcome: Result<T>) -> Result<T, Refusal> {
-        if outcome.is_err() {
-            self.tiers.problems.report(
-                Activity::Read,
-                Some((self.replica.id(), &self.tiers.image())),
-                &outcome,
-            );
-        }
+        let partition = (self.replica.id(), &*self.tiers.image());
+        self.tiers
+            .problems
+            .report(Activity::Read, Some(partition), &outcome);
         Ok(outcome?)
     }
 }

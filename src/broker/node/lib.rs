@@ -42,7 +42,7 @@ use tokio::time::timeout;
 use klamm_actors::service::Services;
 use klamm_actors::supervisor::{NodeResources, SupervisorHandle};
 use klamm_api::ApiContext;
-use klamm_config::Config;
+use klamm_config::{BucketUrl, Config};
 use klamm_model::Incarnation;
 use klamm_remote::Archive;
 use klamm_server::NodeListener;
@@ -69,6 +69,15 @@ pub fn check(config: &Config) -> Result<(), NodeError> {
     certificate::check(config)?;
     broker_settings::broker_defaults(config).map_err(NodeError::Defaults)?;
     if let Some(archive) = Archive::open(&config.remote).map_err(NodeError::Remote)? {
+        if let Ok(Some(BucketUrl::Directory(path))) = config.remote.bucket_url() {
+            if matches!(path.try_exists(), Ok(false)) {
+                log::warn!(
+                    "remote.url: {} doesn't exist; a new cluster would create it",
+                    path.display()
+                );
+                return Ok(());
+            }
+        }
         process::runtime()
             .block_on(archive.check())
             .map_err(|error| NodeError::Remote(error.to_string()))?;

@@ -70,6 +70,17 @@ impl BrokerDefaults {
         Cow::Owned(inherited)
     }
 
+    /// The configs of a topic that sets none.
+    pub fn for_topics(&self) -> Configs {
+        let inherited = |key: &ConfigKey| {
+            (
+                key.name.into(),
+                self.value_or(key.broker_synonym, key.default).into(),
+            )
+        };
+        TOPIC_CONFIG_KEYS.iter().map(inherited).collect()
+    }
+
     /// Whether topics inherit the same values from both.
     pub(crate) fn is_same_for_topics(&self, other: &BrokerDefaults) -> bool {
         let none = Configs::new();

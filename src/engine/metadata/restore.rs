@@ -11,9 +11,7 @@ use super::change::{ChangeSettings, Decided};
 use super::create_topics::{create_topics, NewTopic};
 use super::mirror_configs::is_mirror_config;
 use super::remote::RemoteCommand;
-use super::{
-    BrokerDefaults, BrokerEpoch, MetadataCommand, MetadataImage, Refusal, Topic, TOPIC_CONFIG_KEYS,
-};
+use super::{BrokerDefaults, BrokerEpoch, MetadataCommand, MetadataImage, Refusal, Topic};
 use crate::tier::ManifestSummary;
 use klamm_model::{BrokerId, ErrorCode, PartitionId, RoleChange, ScramMechanism, TopicId};
 
@@ -58,13 +56,11 @@ impl RestoredTopic {
 
 impl NewTopic {
     /// Sets the configs that the original has inherited, where this topic would inherit something else.
-    pub fn keep_inherited(&mut self, before: &BrokerDefaults, now: &BrokerDefaults) {
-        let none = Configs::new();
-        for key in TOPIC_CONFIG_KEYS {
-            let value = before.inherited(key, &none);
-            if value != now.inherited(key, &none) && self.configs.iter().all(|it| it.0 != key.name)
-            {
-                self.configs.push((key.name.into(), Some(value.into())));
+    pub fn keep_inherited(&mut self, before: &Configs, now: &BrokerDefaults) {
+        for (name, value) in now.for_topics() {
+            let original = before.get(&name).filter(|it| **it != value);
+            if original.is_some() && self.configs.iter().all(|it| it.0 != name) {
+                self.configs.push((name, original.cloned()));
             }
         }
     }

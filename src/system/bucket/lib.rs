@@ -51,6 +51,11 @@ impl Bucket {
     pub fn open(config: &Remote) -> Result<Option<Bucket>, String> {
         Ok(match config.bucket_url().map_err(|it| it.to_string())? {
             None => None,
+            Some(BucketUrl::Directory(path)) if path.starts_with("~") => {
+                return Err(
+                    "remote.url: only a shell understands ~, so write the whole path".into(),
+                )
+            }
             Some(BucketUrl::Directory(path)) => {
                 Some(Bucket::in_directory(path).map_err(|error| {
                     format!("remote.url: can't use {}: {error}", path.display())

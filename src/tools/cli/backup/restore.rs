@@ -102,10 +102,12 @@ async fn restore(mut request: Request, args: Common) -> Result<(), CliError> {
     if status.partitions.iter().any(|it| it.borrowed_offsets > 0) {
         inform("keep the original's objects until `klamm backup status` no longer mentions them");
     }
-    if newest != Timestamp::NONE && args.until.is_none() {
+    if newest == Timestamp::NONE && topic.is_some() {
+        warn("the restored topic has no records");
+    } else if newest != Timestamp::NONE {
         let age = units::age((Timestamp::now() - newest).max(0));
         inform(&format!(
-            "each partition ends with its last upload; the newest record is {age} old"
+            "only uploaded records can be restored; the newest one is {age} old"
         ));
     }
     let restored = topic.unwrap_or_else(|| partitions(status.partitions.len()));

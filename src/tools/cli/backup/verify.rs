@@ -58,7 +58,8 @@ pub async fn run(args: Args) -> Result<(), CliError> {
     clusters.retain(|it| args.cluster.as_ref().is_none_or(|wanted| *wanted == it.0));
     if clusters.is_empty() {
         return Err(CliError::Negative(format!(
-            "the bucket has no backup of {}",
+            "the bucket {} has no backup of {}",
+            config.url.unwrap_or_default(),
             args.cluster.as_deref().unwrap_or("any cluster")
         )));
     }
