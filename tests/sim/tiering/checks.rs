@@ -225,7 +225,11 @@ impl World {
 
     /// Restores all of the latest manifest, and its first half.
     fn restore(&self) -> Checked {
-        let Some(mut manifest) = self.store.latest(&self.saved)?.cloned() else {
+        let Some(mut manifest) = self
+            .store
+            .latest(&self.saved, &self.latest().remote)?
+            .cloned()
+        else {
             return require(self.latest().remote.manifest.is_none(), || {
                 "no manifest is found".into()
             });

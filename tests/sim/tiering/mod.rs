@@ -27,7 +27,10 @@ use rules::Broken;
 use world::World;
 
 /// Seeds when nobody asks for more.
-const SEEDS: u64 = 30;
+const SEEDS: u64 = 25;
+/// A log that starts within a batch diverges there; a snapshot of the producers is lost before it is needed; a node crashes
+/// after it has cut committed records.
+const RARE_SEEDS: [u64; 3] = [211, 328, 376];
 /// Within so many seeds each broken rule is found.
 const SEEDS_TO_FIND: u64 = 1_000;
 /// What must happen in [`SEEDS`] runs, or the invariants say little.
@@ -49,7 +52,7 @@ fn both_tiers_keep_all_records_and_the_bucket_nothing_else_with_any_seed() {
     let first = env_number("KLAMM_SEED", 1);
     let seeds = env_number("KLAMM_SEEDS", SEEDS);
     let (mut counts, mut failures) = (BTreeMap::<&str, u64>::new(), Vec::new());
-    for seed in first..first + seeds {
+    for seed in (first..first + seeds).chain(RARE_SEEDS) {
         let run = catch_unwind(|| World::new(seed, None).run());
         match run.unwrap_or_else(|_| Err("a panic".into())) {
             Ok(events) => events

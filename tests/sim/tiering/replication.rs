@@ -114,11 +114,6 @@ impl World {
         }
         if let Some(end) = truncate_at {
             replica.log.truncate_to(end).unwrap();
-            // A log that starts within a batch loses all of it.
-            if replica.end_offset() < end {
-                replica.follower.failed(replica.log.high_watermark());
-                return None;
-            }
         }
         if first_new < batches.len() {
             replica

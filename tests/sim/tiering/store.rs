@@ -36,12 +36,27 @@ impl Store {
             .transpose()
     }
 
-    /// The manifest that a restore takes if the backup of the metadata has this pointer.
-    pub fn latest(&self, saved: &RemoteLog) -> Result<Option<&Manifest>, String> {
+    /// The manifest that a restore takes if the backup of the metadata has the pointer `saved`.
+    ///
+    /// One that was never committed may arrive after its objects were collected. A restore then asks the operator to delete it.
+    pub fn latest(
+        &self,
+        saved: &RemoteLog,
+        current: &RemoteLog,
+    ) -> Result<Option<&Manifest>, String> {
         let is_later =
             |it: &&ObjectName| it.kind == ObjectKind::Manifest && it.sequence > saved.sequence;
         let rank = |it: &&ObjectName| (it.sequence, it.epoch, self.manifest(**it).unwrap().end);
-        match self.0.keys().filter(is_later).max_by_key(rank) {
+        let stays = |it: &&ObjectName| {
+            !current.has_passed(**it) || self.read(self.manifest(**it).unwrap()).is_ok()
+        };
+        match self
+            .0
+            .keys()
+            .filter(is_later)
+            .filter(stays)
+            .max_by_key(rank)
+        {
             Some(name) => self.manifest(*name).map(Some),
             None => self.committed(saved),
         }

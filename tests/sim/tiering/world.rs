@@ -233,6 +233,10 @@ impl World {
                 0
             });
             self.replicas[leader].image = self.metadata.newest();
+            // The objects of an unfinished job become garbage only with the next commit.
+            if round == FINAL_JOBS / 2 {
+                self.produce(leader);
+            }
             for it in self.replicas[leader].log.active_producers() {
                 if it.open_from.is_some() && self.serving(leader).is_some() {
                     self.replicas[leader].end_transaction(it.producer, epoch, self.now);
