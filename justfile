@@ -71,6 +71,10 @@ compare-streams:
 look-ups:
     benches/write-section.sh docs/reference/performance.md look-ups benches/look-ups.sh
 
+# Uploads, cold reads, a new replica and a restore, with a store that is 30 ms away
+tiering:
+    benches/write-section.sh docs/reference/performance.md tiering benches/tiering/run.sh
+
 # klamm sql beside DuckDB, as a table; KLAMM_COMPARE_SCALE=0.1 for a short run
 compare-sql:
     benches/write-section.sh docs/reference/performance.md sql benches/compare-sql.sh
@@ -148,9 +152,9 @@ _chaos-binary:
 
 chaos_binary := quote(justfile_directory() / 'target/chaos/release/klamm')
 
-# Three real nodes, and at times a fourth, under all kinds of faults for MINUTES, then faults while clusters grow; a seed repeats them
-chaos MINUTES='60' SEED='1': _chaos-binary
-    KLAMM_BINARY={{chaos_binary}} KLAMM_CHAOS_POSTGRESQL=1 KLAMM_CHAOS_SECONDS=$(({{MINUTES}} * 60)) KLAMM_SEED={{SEED}} cargo test --test chaos -- --nocapture
+# Three real nodes, and at times a fourth, under all kinds of faults for MINUTES, then faults while clusters grow; a seed repeats them. BUCKET=0: no tiering or backups
+chaos MINUTES='60' SEED='1' BUCKET='1': _chaos-binary
+    KLAMM_BINARY={{chaos_binary}} KLAMM_CHAOS_BUCKET={{BUCKET}} KLAMM_CHAOS_POSTGRESQL=1 KLAMM_CHAOS_SECONDS=$(({{MINUTES}} * 60)) KLAMM_SEED={{SEED}} cargo test --test chaos -- --nocapture
     KLAMM_ROUNDS={{MINUTES}} KLAMM_SEED={{SEED}} cargo test --test cluster growth_completes -- --nocapture
 
 # Three real nodes with one damaged, restored or empty disk after the other, for MINUTES; a seed repeats the faults
@@ -244,11 +248,15 @@ chaos-cluster ROUNDS='20' SEED='1':
 
 # The simulator of replication, for SEEDS seeds
 sim SEEDS='100000':
-    KLAMM_SEEDS={{SEEDS}} cargo test --release --test sim -- --nocapture --skip transactions::
+    KLAMM_SEEDS={{SEEDS}} cargo test --release --test sim -- --nocapture --skip transactions:: --skip tiering::
 
 # The simulator of transactions, for SEEDS seeds
 sim-transactions SEEDS='50000':
     KLAMM_SEEDS={{SEEDS}} cargo test --release --test sim -- --nocapture transactions::
+
+# The simulator of tiered storage and backups, for SEEDS seeds
+sim-tiering SEEDS='20000':
+    KLAMM_SEEDS={{SEEDS}} cargo test --release --test sim -- --nocapture tiering::
 
 # Power loss at random steps of the log, on a simulated file system, for SEEDS seeds
 power-loss SEEDS='20000':

@@ -106,6 +106,8 @@ impl DiskFault {
         let backups = paths.iter().map(|path| Backup::of(path)).collect();
         node.resume();
         between.inject(testbed).await;
+        // A cluster whose store fails doesn't count as healthy.
+        testbed.heal_store();
         sleep(rng.duration_below(DURATION_MAX)).await;
         backups
     }

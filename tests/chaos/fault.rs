@@ -1,5 +1,6 @@
 //! Faults of nodes, their disks, clocks and actors, and of the network. A fault is over when [`Fault::inject`] returns,
-//! except that a clock stays wrong until its next step or its node's restart. The cluster recovers by itself.
+//! except that a clock stays wrong until its next step or its node's restart, and that the object store's fault lasts
+//! until [`Testbed::heal_store`]. The cluster recovers by itself.
 
 use std::fmt;
 use std::time::{Duration, Instant};
@@ -15,9 +16,11 @@ use klamm_harness::rng::Rng;
 use klamm_harness::{Cluster, NODES, WAIT_MAX};
 use tokio::time::sleep;
 
+use crate::bucket::{self, Bucket};
 use crate::disk_fault::DiskFault;
 use crate::groups::{COORDINATORS, OFFSETS_TOPIC};
 use crate::guest::{Visit, GUEST};
+use crate::store::StoreFault;
 use crate::transactions::SOURCE;
 
 /// Longer than a broker's session, so that others sometimes take over.
@@ -34,8 +37,15 @@ pub struct Testbed {
     pub cluster: Cluster,
     pub network: Network,
     pub client: Client,
+    pub bucket: Option<Bucket>,
     /// How many replicas the balancer has given to nodes that joined.
     pub balanced: u64,
+}
+
+impl Testbed {
+    pub fn heal_store(&self) {
+        self.bucket.iter().for_each(|it| it.store.heal());
+    }
 }
 
 /// Chooses a node.
@@ -86,6 +96,8 @@ pub enum Fault {
     StepClock(Target, i64, Box<Fault>),
     /// These nodes lose their votes one after the other, and get them back. The other fault begins after this time.
     ChangeVoters(Vec<Target>, Duration, Box<Fault>),
+    /// It hits one in so many requests to the object store. The other fault begins after this time.
+    Store(StoreFault, usize, Duration, Box<Fault>),
     /// A fourth node joins, gets replicas, and leaves again.
     Visit(Box<Visit>),
     Disk(Box<DiskFault>),
@@ -140,12 +152,17 @@ impl Fault {
         }
     }
 
-    /// One fault in four happens while the voters change, and one in three begins with the step of a clock.
+    /// One fault in four happens while the voters change, and one in two while the object store has a fault. One in three
+    /// begins with the step of a clock.
     pub fn random_brief(rng: &mut Rng) -> Fault {
         let mut fault = Fault::random_kind(rng);
         if rng.below(4) == 0 {
             let targets = (0..=rng.below(2)).map(|_| Target::random(rng)).collect();
             fault = Fault::ChangeVoters(targets, rng.duration_below(DURATION_MAX), Box::new(fault));
+        }
+        if rng.one_in(2) {
+            let (one_in, delay) = (1 + rng.below(4), rng.duration_below(DURATION_MAX));
+            fault = Fault::Store(bucket::random_fault(rng), one_in, delay, Box::new(fault));
         }
         if rng.below(3) > 0 {
             return fault;
@@ -287,6 +304,13 @@ impl Fault {
                 sleep(*delay).await;
                 Box::pin(next.inject(testbed)).await;
                 changes.await.unwrap();
+            }
+            Fault::Store(fault, one_in, delay, next) => {
+                if let Some(bucket) = &testbed.bucket {
+                    bucket.store.inject(*fault, *one_in);
+                    sleep(*delay).await;
+                }
+                Box::pin(next.inject(testbed)).await;
             }
             Fault::Visit(visit) => Box::pin(visit.happen(testbed)).await,
             Fault::Disk(fault) => Box::pin(fault.inject(testbed)).await,

@@ -1,5 +1,5 @@
 //! Chaos: three real nodes under load from clients of both protocols, consumer groups and transactions. A seed chooses
-//! one fault after the other, of nodes, their disks and clocks, the network, group members and transactional producers.
+//! one fault after the other, of nodes, their disks and clocks, the network, the object store, group members and transactional producers.
 //! Some happen while the voters change, while a fourth node joins or leaves, and while the balancer moves replicas.
 //!
 //! | File | What it has |
@@ -9,6 +9,9 @@
 //! | `guest` | a fourth node that joins and leaves |
 //! | `power_loss` | removes what was never synced |
 //! | `readers` | clients that read all the time, and remember what they read |
+//! | `cold_reader` | a client that reads old records |
+//! | `store` | an object store that fails, hangs and acts late |
+//! | `bucket` | tiered topics and backups in that store, and the check of its objects |
 //! | `groups` | consumer groups, and observations of their committed offsets |
 //! | `member` | a group member, with librdkafka or Klamm's client, in its own process |
 //! | `member_fault` | faults of members |
@@ -22,12 +25,16 @@
 //! order. The readers have seen the same. Every group has received all records, and its committed offsets have never
 //! gone back. Each transaction is in all of its partitions or in none, none hangs, and the copy of a topic has each of its
 //! committed records once. Connectors have lost nothing, and doubled nothing where they promise that. All replicas have the same bytes.
+//! The backup is intact, and the bucket has no orphans.
 //!
 //! `KLAMM_CHAOS_SECONDS` sets the duration and `KLAMM_SEED` the faults. `just chaos MINUTES SEED` runs the test with all
 //! faults, in a build that can also break actors, fill disks, step clocks and record what was synced. A seed repeats the
-//! faults, but not their exact times.
+//! faults, but not their exact times. `KLAMM_CHAOS_BUCKET=1` turns tiering and backups on, as `just chaos` does. Runs without
+//! them matter too, since the bucket's copies could hide a loss on the nodes.
 #![cfg(feature = "cli")]
 
+mod bucket;
+mod cold_reader;
 mod connectors;
 mod disk_fault;
 mod fault;
@@ -41,6 +48,7 @@ mod member_fault;
 mod postgresql_server;
 mod power_loss;
 mod readers;
+mod store;
 mod transactions;
 
 use std::path::Path;
@@ -58,6 +66,8 @@ use klamm_harness::{env_number, Cluster, Connect, EAGER_BALANCER, NODES, WAIT_MA
 use tokio::task::block_in_place;
 use tokio::time::sleep;
 
+use bucket::Bucket;
+use cold_reader::ColdReader;
 use connectors::Connectors;
 use disk_fault::DiskFault;
 use fault::{Fault, Testbed};
@@ -76,13 +86,18 @@ const SECONDS: u64 = 30;
 async fn no_fault_loses_an_acknowledged_record_and_the_cluster_recovers() {
     let mut rng = Rng::from_environment();
     let files = tempfile::tempdir().unwrap();
-    let mut testbed = start_testbed(files.path()).await;
+    let bucket = (env_number("KLAMM_CHAOS_BUCKET", 0) == 1).then(Bucket::start);
+    let mut testbed = start_testbed(files.path(), bucket).await;
     let client = testbed.client.clone();
     let writers = MixedWriters::start(&testbed.cluster, &[ONE_REQUEST]).await;
     let readers = Readers::start(&testbed.cluster, TOPIC).await;
     let mut groups = Groups::start(&testbed.cluster).await;
     let mut transactions = Transactions::start(&testbed.cluster).await;
+    if let Some(bucket) = &testbed.bucket {
+        bucket.tier_topics(&testbed.cluster).await;
+    }
     writers.await_all(RECORDS_BETWEEN).await;
+    let cold_reader = ColdReader::start(&testbed.cluster, ends(&client).await).await;
     groups.await_committed(&ends(&client).await).await;
     transactions.await_progress();
     let connect = Connect::of_cluster(&testbed.cluster);
@@ -91,6 +106,7 @@ async fn no_fault_loses_an_acknowledged_record_and_the_cluster_recovers() {
     let visit = Visit::random(&mut rng);
     println!("first: {visit:?}");
     visit.happen(&mut testbed).await;
+    testbed.heal_store();
 
     let begun = Instant::now();
     let length = Duration::from_secs(env_number("KLAMM_CHAOS_SECONDS", SECONDS));
@@ -107,6 +123,8 @@ async fn no_fault_loses_an_acknowledged_record_and_the_cluster_recovers() {
         let over = Instant::now();
         writers.await_all(RECORDS_BETWEEN).await;
         recoveries.push((over.elapsed(), fault));
+        // Writes must not need the store, but readers that are behind do.
+        testbed.heal_store();
         let recovered = Instant::now();
         if let Some(member_fault) = member_fault {
             member_fault.end(&mut groups, recovered).await;
@@ -114,7 +132,9 @@ async fn no_fault_loses_an_acknowledged_record_and_the_cluster_recovers() {
         if let Some(worker_fault) = worker_fault {
             worker_fault.end(&mut transactions, recovered).await;
         }
-        groups.await_committed(&ends(&client).await).await;
+        let ends = ends(&client).await;
+        groups.await_committed(&ends).await;
+        cold_reader.extend_to(ends);
         transactions.await_progress();
         connectors.await_progress();
         testbed.cluster.assert_running();
@@ -134,9 +154,13 @@ async fn no_fault_loses_an_acknowledged_record_and_the_cluster_recovers() {
         sent.iter().map(Vec::len).sum::<usize>(),
     );
     let read = read_and_check(&testbed, &sent, &seen).await;
+    cold_reader.stop_and_check(&read).await;
     groups.stop_and_check(&read).await;
     transactions.stop_and_check(&testbed.cluster).await;
     block_in_place(|| connectors.stop_and_check());
+    if let Some(bucket) = &testbed.bucket {
+        bucket.check(&testbed.cluster, &client).await;
+    }
     drop(client);
     stop_and_compare(testbed).await;
 }
@@ -147,7 +171,7 @@ async fn no_fault_loses_an_acknowledged_record_and_the_cluster_recovers() {
 async fn one_bad_disk_after_the_other_loses_nothing() {
     let mut rng = Rng::from_environment();
     let files = tempfile::tempdir().unwrap();
-    let mut testbed = start_testbed(files.path()).await;
+    let mut testbed = start_testbed(files.path(), None).await;
     let mut transactions = Transactions::start(&testbed.cluster).await;
     transactions.await_progress();
     transactions.kill_writers();
@@ -187,13 +211,15 @@ async fn read_and_check(testbed: &Testbed, sent: &[Vec<Sent>], seen: &[Seen]) ->
 }
 
 /// Three nodes with proxies between them, and the topic of all writers. Connectors may use `files`.
-async fn start_testbed(files: &Path) -> Testbed {
+async fn start_testbed(files: &Path, bucket: Option<Bucket>) -> Testbed {
+    let remote = Vec::from_iter(bucket.iter().flat_map(Bucket::settings));
     let mut network = Network::default();
     let mut cluster = Cluster::start_with(
         NODES.len(),
         |from, to, address| network.add_link(from, to, address),
         &[
             &EAGER_BALANCER[..],
+            &Vec::from_iter(remote.iter().map(|(name, value)| (*name, &**value))),
             &[
                 ("RUST_LOG", "error"),
                 // Small, so that some faults happen while a segment is rolled.
@@ -238,6 +264,7 @@ async fn start_testbed(files: &Path) -> Testbed {
         cluster,
         network,
         client,
+        bucket,
         balanced: 0,
     }
 }
@@ -266,17 +293,20 @@ async fn stop_and_compare(mut testbed: Testbed) {
     for topic in [TOPIC, transactions::SOURCE, transactions::COPY] {
         testbed.cluster.await_in_sync(topic).await;
         let described = testbed.client.admin().describe_topic(topic).await;
-        topic_ids.push(described.unwrap().id);
+        topic_ids.push((topic, described.unwrap().id));
     }
     drop(testbed.client);
     testbed.cluster.stop();
-    for topic_id in topic_ids {
+    for (topic, topic_id) in topic_ids {
         for partition in 0..PARTITIONS {
             let id = PartitionId {
                 topic_id,
                 partition,
             };
-            testbed.cluster.assert_replicas_of_equal(id);
+            match testbed.bucket.is_some() && bucket::TIERED.contains(&topic) {
+                true => bucket::assert_tails_equal(&testbed.cluster, id),
+                false => testbed.cluster.assert_replicas_of_equal(id),
+            }
         }
     }
 }
