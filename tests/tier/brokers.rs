@@ -20,11 +20,17 @@ pub const UPLOAD_INTERVAL: &str = "KLAMM__REMOTE__UPLOAD_INTERVAL_MS";
 pub const SCRUBS: (&str, &str) = ("KLAMM__REMOTE__SCRUB_INTERVAL_MS", "200");
 pub const SLEEPS: (&str, &str) = ("KLAMM__LOG__SLEEP_AFTER_MS", "200");
 
-const COMMON: [(&str, &str); 4] = [
+const COMMON: [(&str, &str); 9] = [
     (UPLOAD_INTERVAL, "100"),
     ("KLAMM__REMOTE__GARBAGE_DELAY_MS", "200"),
     ("KLAMM__LOG__RETENTION_CHECK_INTERVAL_MS", "100"),
     (STATE_PARTITIONS, "1"),
+    // Fewer heartbeats take less CPU time.
+    ("KLAMM__CLUSTER__BROKER_HEARTBEAT_INTERVAL_MS", "500"),
+    ("KLAMM__CLUSTER__BROKER_SESSION_TIMEOUT_MS", "3000"),
+    ("KLAMM__METADATA__HEARTBEAT_MS", "300"),
+    ("KLAMM__METADATA__ELECTION_TIMEOUT_MIN_MS", "1000"),
+    ("KLAMM__METADATA__ELECTION_TIMEOUT_MAX_MS", "2000"),
 ];
 
 pub struct Brokers(Cluster);
@@ -126,7 +132,9 @@ impl Brokers {
 
     /// Returns when retention has run on this node.
     pub fn await_retention(&self, node: i32) {
-        self.run(&format!("topic create witness --replicas {node}"));
+        self.run(&format!(
+            "topic create witness --replicas {node} -c retention.ms=1d"
+        ));
         let witness = Topic::of(self, "witness");
         for end in [1, 2] {
             witness.write(end - 1..end, old);

@@ -335,3 +335,18 @@ fn a_restore_needs_an_empty_cluster_and_continues_after_a_crash() {
         .try_run("consume orders --group shop --max 1")
         .expect(0, &value(25));
 }
+
+#[test]
+fn a_topic_keeps_the_retention_that_it_inherited_from_the_original_brokers() {
+    let bucket = Bucket::new();
+    let mut original = bucket.start_with_backups(1, &[("KLAMM__LOG__RETENTION_MS", "-1")]);
+    original.run("topic create orders");
+    Topic::of(&original, "orders").write(0..10, old);
+    original.run("backup now");
+    original.kill_all();
+
+    let restored = bucket.start_with_backups(1, &[]);
+    restored.run("cluster restore");
+    restored.await_retention(1);
+    Topic::of(&restored, "orders").assert_has(0..10);
+}

@@ -38,7 +38,7 @@ fn poll<T: Debug>(mut ask: impl FnMut() -> T, is_wanted: impl Fn(&T) -> bool) ->
         }
         assert!(begun.elapsed() < WAIT_MAX, "it is still {answer:?}");
         std::thread::sleep(
-            (begun.elapsed() / 4).clamp(Duration::from_millis(20), Duration::from_secs(1)),
+            (begun.elapsed() / 4).clamp(Duration::from_millis(50), Duration::from_secs(1)),
         );
     }
 }

@@ -74,14 +74,18 @@ impl Topic {
         Role::Leader(self.name, 0)
     }
 
+    fn leader_id(&self) -> BrokerId {
+        match self.native.len() {
+            1 => BrokerId(1),
+            _ => self.cluster.find(self.leader()),
+        }
+    }
+
     /// A connection to the leader.
     pub fn wire(&self) -> Wire {
         let mut wire = None;
         poll(
-            || {
-                Wire::kafka(self.cluster.address(self.cluster.find(self.leader())))
-                    .map(|it| wire = Some(it))
-            },
+            || Wire::kafka(self.cluster.address(self.leader_id())).map(|it| wire = Some(it)),
             Result::is_ok,
         )
         .unwrap();
@@ -150,7 +154,7 @@ impl Topic {
             topic: Some(self.name.into()),
         };
         let describe = || {
-            let BrokerId(leader) = self.cluster.find(self.leader());
+            let BrokerId(leader) = self.leader_id();
             let response = Wire::connect(self.native[leader as usize - 1])
                 .ok()?
                 .call::<describe_remote::Api>(&request);
