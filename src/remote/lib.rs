@@ -3,6 +3,7 @@
 //!
 //! ```text
 //! <cluster id>/<number>.marker                 by which the brokers recognise the bucket
+//! <cluster id>/<name>.claim                    by which they notice a copy of their cluster
 //! <cluster id>/metadata/<name>.metadata        encrypted snapshots of the metadata
 //! <cluster id>/<topic id>/<partition>/<name>   data objects, manifests and their pages
 //! ```
@@ -16,6 +17,8 @@ mod cache;
 mod data_object;
 mod reader;
 mod search;
+#[cfg(test)]
+mod tests;
 
 pub use archive::{new_name, Archive, Folder};
 pub use backup::Backup;

@@ -4,9 +4,12 @@ use std::collections::BTreeSet;
 use std::fmt::Write;
 
 use super::*;
+use crate::metadata::remote::{RemoteCommand, Snapshot};
 use crate::metadata::voters::Voter;
+use crate::tier::{Claim, KeyId, Manifest, ObjectKind, ObjectName};
 use klamm_model::{
-    DirectoryId, LeaderEpoch, PartitionId, QuotaEntity, QuotaKind, ScramMechanism, TokenKey,
+    DirectoryId, LeaderEpoch, Offset, PartitionId, QuotaEntity, QuotaKind, ScramMechanism,
+    Timestamp, TokenKey,
 };
 
 /// A command and the name of its line in `commands.golden`.
@@ -38,6 +41,7 @@ fn every_command() -> Vec<Named> {
             removed,
         },
     ));
+    commands.extend(remote_commands().map(|(name, it)| (name, MetadataCommand::Remote(it))));
     commands
 }
 
@@ -237,6 +241,82 @@ fn quota_and_role_commands() -> Vec<Named> {
         ("SetQuotasOfIpv6", quotas(address("::1"), &[])),
         ("ChangeRole", C::ChangeRole { change }),
         ("SetTokenKey", C::SetTokenKey { key, replace }),
+    ]
+}
+
+fn remote_commands() -> [(&'static str, RemoteCommand); 11] {
+    use RemoteCommand as C;
+    let (broker, topic, epoch, at, key) = (
+        BrokerId(1),
+        topic_id(3),
+        LeaderEpoch(4),
+        Timestamp(5),
+        KeyId(6),
+    );
+    let partition = PartitionId {
+        topic_id: topic,
+        partition: 0,
+    };
+    let name = ObjectName {
+        sequence: 7,
+        epoch,
+        random: 8,
+        kind: ObjectKind::Manifest,
+    };
+    let manifest = Manifest {
+        end: Offset(9),
+        complete_at: at,
+        ..Manifest::default()
+    };
+    let manifest = manifest.restored(ClusterId("c".into()), topic, Offset(9));
+    let manifest = Some(manifest.summary(name).into());
+    [
+        (
+            "RegisterBucket",
+            C::Register {
+                broker,
+                marker: 2,
+                key: Some(key),
+            },
+        ),
+        ("UnregisterBucket", C::Unregister { broker }),
+        (
+            "Commit",
+            C::Commit {
+                partition,
+                epoch,
+                sequence: 7,
+                manifest,
+            },
+        ),
+        (
+            "DeleteRecords",
+            C::DeleteRecords {
+                partition,
+                epoch,
+                before: Offset(9),
+            },
+        ),
+        (
+            "Restore",
+            C::Restore {
+                partition,
+                manifest: None,
+            },
+        ),
+        ("Snapshot", C::Snapshot(Snapshot { name, at, key })),
+        ("ForgetSnapshot", C::ForgetSnapshot),
+        (
+            "Claim",
+            C::Claim(Claim {
+                broker,
+                run: 2,
+                number: 3,
+            }),
+        ),
+        ("Suspect", C::Suspect { partition: None }),
+        ("DateDeletion", C::DateDeletion { topic, at }),
+        ("Forget", C::Forget { topic }),
     ]
 }
 

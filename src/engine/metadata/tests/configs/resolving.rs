@@ -22,6 +22,7 @@ fn a_mirror_has_no_retention_until_its_cut_over() {
 fn without_settings_kafkas_defaults_hold() {
     let config = TopicConfig::resolve(&BTreeMap::new(), &BrokerDefaults::default());
     let expected = TopicConfig {
+        tier: None,
         cleanup_policy: CleanupPolicy::Delete,
         compression: Compression::Producer,
         delete_retention_ms: 86_400_000,

@@ -116,6 +116,8 @@ fn all_of_kafkas_topic_configs_are_taken_and_described() {
         ("min.compaction.lag.ms", "1"),
         ("min.insync.replicas", "2"),
         ("preallocate", "true"),
+        ("remote.copy.lag.bytes", "1"),
+        ("remote.copy.lag.ms", "1"),
         ("remote.log.copy.disable", "true"),
         ("remote.log.delete.on.disable", "true"),
         ("remote.storage.enable", "false"),
