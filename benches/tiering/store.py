@@ -1,0 +1,75 @@
+"""As much of S3's API as a broker uses, in memory. A real store would take most of the cores that it shares with the brokers."""
+
+import re
+import time
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from urllib.parse import parse_qsl, unquote, urlsplit
+
+DELAY_SECONDS = 0.03
+BUCKET = "bucket"
+
+
+class Store(ThreadingHTTPServer):
+    request_queue_size = 256
+
+    def __init__(self) -> None:
+        super().__init__(("127.0.0.1", 0), Handler)
+        self.objects: dict[str, bytes] = {}
+        self.requests = 0
+
+
+def key_of(path: str) -> str:
+    return unquote(path).lstrip("/").removeprefix(BUCKET).lstrip("/")
+
+
+class Handler(BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
+    server: Store
+
+    def do_PUT(self) -> None:
+        source = self.headers["x-amz-copy-source"]
+        self.server.objects[key_of(self.path)] = self.server.objects[key_of(source)] if source else self.body()
+        self.answer(200, b"")
+
+    def do_POST(self) -> None:
+        keys = re.findall("<Key>(.*?)</Key>", self.body().decode())
+        for key in keys:
+            self.server.objects.pop(key, None)
+        deleted = "".join(f"<Deleted><Key>{key}</Key></Deleted>" for key in keys)
+        self.answer(200, f"<DeleteResult>{deleted}</DeleteResult>".encode())
+
+    def do_GET(self) -> None:
+        contents = self.server.objects.get(key_of(self.path))
+        if query := dict(parse_qsl(urlsplit(self.path).query)):
+            self.answer(200, self.listing(query.get("prefix", "")))
+        elif contents is None:
+            self.answer(404, b"<Error><Code>NoSuchKey</Code></Error>")
+        elif wanted := self.headers["range"]:
+            first, last = map(int, re.findall(r"\d+", wanted))
+            self.answer(206, memoryview(contents)[first : last + 1], f"bytes {first}-{last}/{len(contents)}")
+        else:
+            self.answer(200, contents)
+
+    def listing(self, prefix: str) -> bytes:
+        entries = set()
+        for key, contents in self.server.objects.copy().items():
+            if key.startswith(prefix):
+                name, slash, _ = key.removeprefix(prefix).partition("/")
+                details = f"<Key>{key}</Key><Size>{len(contents)}</Size><LastModified>2027-01-01T00:00:00Z</LastModified>"
+                entries.add(f"<CommonPrefixes><Prefix>{prefix}{name}/</Prefix></CommonPrefixes>" if slash else f"<Contents>{details}</Contents>")
+        return f"<ListBucketResult>{''.join(sorted(entries))}</ListBucketResult>".encode()
+
+    def body(self) -> bytes:
+        return self.rfile.read(int(self.headers["content-length"] or 0))
+
+    def answer(self, status: int, body: bytes | memoryview, part: str = "") -> None:
+        self.server.requests += 1
+        time.sleep(DELAY_SECONDS)
+        self.send_response_only(status)
+        self.send_header("content-length", str(len(body)))
+        self.send_header("etag", '"1"')
+        if part:
+            self.send_header("content-range", part)
+        self.end_headers()
+        self.wfile.write(body)
