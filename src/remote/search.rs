@@ -62,7 +62,7 @@ impl RemotePartition<'_> {
         &rest[..rest.partition_point(|it| !common(offsets, &it.offsets).is_empty())]
     }
 
-    /// Of the records of one chunk that have at least this time: the first, and the largest timestamp.
+    /// Searches a chunk for records at or after this time. Returns the first one, and their largest timestamp.
     async fn scan(
         &self,
         time: Timestamp,

@@ -1,6 +1,6 @@
 //! What the metadata know of the bucket: which brokers reach it, each partition's pointer, and the deleted topics.
 //!
-//! The pointers are kept beside the topics, so that an upload raises no partition epoch , and counts as no change of its topic.
+//! The pointers are kept beside the topics, so that an upload raises no partition epoch, and counts as no change of its topic.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use super::{MetadataCommand, MetadataImage, Refusal, Topic};
 use crate::tier::{Claim, KeyId, ManifestSummary, ObjectName, Purpose, RemoteLog};
 use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, Offset, PartitionId, Timestamp, TopicId};
 
-/// Of how many runs of each broker the last claim is remembered. Replay depends on it.
+/// How many of a broker's runs have their last claim remembered. Replay depends on it.
 const CLAIMED_RUNS_MAX: usize = 100;
 
 /// The bucket's part of the image.

@@ -40,7 +40,7 @@ pub struct RemoteTopic {
 }
 
 impl RemoteStatus {
-    /// Of one topic, or of all that the user may describe.
+    /// Gathers the status of one topic, or of all that the user may describe.
     pub async fn gather(admin: &Admin, topic: Option<&str>) -> Result<RemoteStatus, ClientError> {
         let answers = brokers::ask(&brokers::active(admin).await?, |id| {
             admin.describe_remote(id, topic)

@@ -41,7 +41,7 @@ struct Report {
 
 struct Verifier {
     reader: Reader,
-    /// Of the current cluster.
+    /// How much of the current cluster's backup has been read.
     bytes: Cell<u64>,
 }
 

@@ -55,7 +55,7 @@ pub struct TopicSummary {
     /// The number of its offsets, which is more than its records after compaction or transactions. Like the size, it is null
     /// unless all leaders have answered.
     records: Option<Int64>,
-    /// Of one replica, without the records that are only in the bucket.
+    /// The size of one replica, without the records that are only in the bucket.
     size_bytes: Option<u64>,
     traffic: Traffic,
 }

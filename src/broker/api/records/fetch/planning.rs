@@ -102,7 +102,7 @@ struct Round<'a> {
     is_first: bool,
     /// Notified when a partition has more records.
     more: Arc<Notify>,
-    /// Of the partitions that wait for the bucket.
+    /// The downloads that this round's partitions are waiting for.
     downloads: RefCell<Vec<PendingDownload<'a>>>,
 }
 
@@ -213,8 +213,8 @@ async fn reads_everything(plan: &PlannedRead) -> bool {
 }
 
 /// Whether the response can be sent. Errors are reported at once, and so are records of a closed segment or
-/// the bucket. A request
-/// without partitions never waits: Java clients end their session with one. The bucket's errors wait, so that clients don't spin.
+/// the bucket. A request without partitions never waits: Java clients end their session with one.
+/// The bucket's errors wait, so that clients don't spin.
 async fn is_enough(found: &[PlanResult], bytes_min: usize) -> bool {
     let is_served_here = |found: &PlanResult| {
         found.as_ref().is_ok_and(|reply| {
