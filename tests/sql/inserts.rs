@@ -97,11 +97,11 @@ fn an_insert_writes_times_as_the_schema_of_its_stream_declares() {
     server.fill("t", &[r#"{"instant":"2026-07-01T02:00:00Z"}"#]);
     server.run(
         "CREATE STREAM times WITH (format = json) AS SELECT instant AS seen FROM t;
-         INSERT INTO times SELECT instant AT TIME ZONE 'UTC' AS seen FROM t",
+         INSERT INTO times SELECT instant AT TIME ZONE 'Europe/Oslo' AS seen FROM t",
     );
     let _worker = server.worker("state");
     server.await_rows(
-        "SELECT _value ->> 'seen' FROM times",
-        &["2026-07-01T02:00:00Z"; 2],
+        "SELECT _value ->> 'seen' FROM times ORDER BY 1",
+        &["2026-07-01T02:00:00Z", "2026-07-01T04:00:00Z"],
     );
 }

@@ -159,9 +159,10 @@ pub fn name_columns(syntax: &mut ast::Statement) {
         return;
     };
     name_columns_in(&mut query.body);
-    let (SetExpr::Select(select), Some(OrderByKind::Expressions(keys))) =
-        (&*query.body, query.order_by.as_mut().map(|it| &mut it.kind))
-    else {
+    let (Some(select), Some(OrderByKind::Expressions(keys))) = (
+        first_select(&query.body),
+        query.order_by.as_mut().map(|it| &mut it.kind),
+    ) else {
         return;
     };
     for key in keys {
@@ -181,6 +182,16 @@ pub fn name_columns(syntax: &mut ast::Statement) {
         {
             key.expr = Expr::Identifier(alias.clone());
         }
+    }
+}
+
+/// It names the columns of a union.
+fn first_select(query: &SetExpr) -> Option<&ast::Select> {
+    match query {
+        SetExpr::Select(select) => Some(select),
+        SetExpr::Query(inner) => first_select(&inner.body),
+        SetExpr::SetOperation { left, .. } => first_select(left),
+        _ => None,
     }
 }
 

@@ -249,6 +249,18 @@ async fn a_table_publishes_no_balance_that_never_held() {
 }
 
 #[tokio::test]
+async fn a_records_effects_on_a_hopping_window_appear_together() {
+    let rig = Rig::of(&[r#"a {"sent": 11, "received": 16, "n": 5}"#]);
+    let rows = "SELECT sent AS moment, n FROM t UNION ALL SELECT received, -n FROM t";
+    let window = "hop(moment, '10 milliseconds', '5 milliseconds')";
+    let create =
+        format!("CREATE TABLE out AS SELECT {window} AS w, sum(n) AS n FROM ({rows}) GROUP BY w");
+    let written = rig.continuously(&create).await.unwrap();
+    // The middle window has both panes, and is still written once.
+    assert_eq!((written.keys.len(), written.rows.len()), (3, 3));
+}
+
+#[tokio::test]
 async fn names_that_avro_forbids_reach_the_next_query() {
     let rig = Rig::of(&[
         r#"a {"user-agent": 1, "user_agent": 2, "@t": {"größe": 3, "2nd": 4, "名前": 5, "住所": 6}}"#,

@@ -117,6 +117,9 @@ fn topics_look_like_postgresql_tables_to_psql_and_dashboards() {
         r#"9|Oslo|7.5|2026-01-31 12:00:00+00|{a}|{"name":"Ann"}"#
     );
 
+    let union = "SELECT count(*) FROM orders UNION SELECT 0 ORDER BY count LIMIT 1";
+    assert_eq!(db.psql(union), "0");
+
     // Queries of the kinds that Grafana sends: for its editor, and for a time series.
     assert_eq!(db.psql("-- ping"), "");
     assert_eq!(db.psql("SELECT current_setting('server_version_num')::int / 100; SELECT extversion FROM pg_extension"), "1400");
