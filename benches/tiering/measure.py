@@ -156,7 +156,7 @@ def measure_restore(kind: str, configs: str) -> None:
 
 def main() -> None:
     os.environ["RUST_LOG"] = "error"
-    Thread(target=STORE.serve_forever, daemon=True).start()
+    Thread(target=STORE.serve_in_background, daemon=True).start()
     print("| | |\n|---|---|")
     with cluster("tiering") as process:
         measure_tiering(process)

@@ -1,5 +1,6 @@
 """As much of S3's API as a broker uses, in memory. A real store would take most of the cores that it shares with the brokers."""
 
+import os
 import re
 import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -7,6 +8,8 @@ from urllib.parse import parse_qsl, unquote, urlsplit
 
 DELAY_SECONDS = 0.03
 BUCKET = "bucket"
+# Like S3 it repeats this header, but it doesn't spend the brokers' CPU time on verifying it.
+CHECKSUM = "x-amz-checksum-crc64nvme"
 
 
 class Store(ThreadingHTTPServer):
@@ -16,6 +19,11 @@ class Store(ThreadingHTTPServer):
         super().__init__(("127.0.0.1", 0), Handler)
         self.objects: dict[str, bytes] = {}
         self.requests = 0
+
+    def serve_in_background(self) -> None:
+        """On Linux, only the store's threads get the lower priority."""
+        os.nice(19)
+        self.serve_forever()
 
 
 def key_of(path: str) -> str:
@@ -69,6 +77,8 @@ class Handler(BaseHTTPRequestHandler):
         self.send_response_only(status)
         self.send_header("content-length", str(len(body)))
         self.send_header("etag", '"1"')
+        if checksum := self.headers[CHECKSUM]:
+            self.send_header(CHECKSUM, checksum)
         if part:
             self.send_header("content-range", part)
         self.end_headers()

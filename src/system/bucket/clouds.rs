@@ -5,33 +5,47 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use klamm_config::{Cloud, CredentialSource, Remote};
-use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as S3Key, AwsCredentialProvider};
+use object_store::aws::{
+    AmazonS3Builder, AmazonS3ConfigKey as S3Key, AwsCredentialProvider, Checksum,
+};
 use object_store::azure::MicrosoftAzureBuilder;
 use object_store::gcp::GoogleCloudStorageBuilder;
+use object_store::path::Path;
+use object_store::prefix::PrefixStore;
 use object_store::{ObjectStore, RetryConfig};
 
+use crate::crc_uploads::CrcUploads;
 use crate::credentials::{is_key, CredentialsFile};
 use crate::transport::Transport;
+use crate::Bucket;
 
 type Result<T> = std::result::Result<T, String>;
 
 /// The callers try again themselves, so this only hides a closed connection or a brief overload.
 const RETRIES_MAX: usize = 2;
 
-pub fn open(cloud: Cloud, name: &str, config: &Remote) -> Result<Arc<dyn ObjectStore>> {
+pub fn open(cloud: Cloud, name: &str, prefix: Path, config: &Remote) -> Result<Bucket> {
     let (transport, source) = (
         Transport::new(config)?,
         required("credentials", config.credentials)?,
     );
     let retries = retries(config);
-    match cloud {
-        Cloud::S3 => shared(
-            s3(source, config)?
+    let mut crc_uploads = None;
+    let store = match cloud {
+        Cloud::S3 => {
+            let builder = s3(source, config)?
                 .with_bucket_name(name)
                 .with_http_connector(transport)
-                .with_retry(retries)
-                .build(),
-        ),
+                .with_retry(retries);
+            let signing = builder.clone().build().map_err(explain)?;
+            let with_crc = builder
+                .with_credentials(signing.credentials().clone())
+                .with_unsigned_payload(true)
+                .with_checksum_algorithm(Checksum::CRC64NVME);
+            let with_crc = PrefixStore::new(shared(with_crc.build())?, prefix.clone());
+            crc_uploads = Some(Arc::new(CrcUploads::new(with_crc)));
+            shared(Ok(signing))
+        }
         Cloud::Google => shared(
             google(source, config)?
                 .with_bucket_name(name)
@@ -46,7 +60,12 @@ pub fn open(cloud: Cloud, name: &str, config: &Remote) -> Result<Arc<dyn ObjectS
                 .with_retry(retries)
                 .build(),
         ),
-    }
+    };
+    Ok(Bucket {
+        store: Arc::new(PrefixStore::new(store?, prefix)),
+        crc_uploads,
+        directory: None,
+    })
 }
 
 /// The credentials of `[remote]`, for other buckets of the same store. It contacts nobody.
@@ -75,9 +94,11 @@ fn retries(config: &Remote) -> RetryConfig {
 }
 
 fn shared(store: object_store::Result<impl ObjectStore>) -> Result<Arc<dyn ObjectStore>> {
-    Ok(Arc::new(
-        store.map_err(|error| format!("[remote]: {error}"))?,
-    ))
+    Ok(Arc::new(store.map_err(explain)?))
+}
+
+fn explain(error: object_store::Error) -> String {
+    format!("[remote]: {error}")
 }
 
 fn s3(source: CredentialSource, config: &Remote) -> Result<AmazonS3Builder> {

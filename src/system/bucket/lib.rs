@@ -1,7 +1,10 @@
 //! [`Bucket`]: the object store that `[remote]` names, with the few operations that a broker needs.
 
 mod clouds;
+mod crc_uploads;
 mod credentials;
+#[cfg(test)]
+mod tests;
 mod transport;
 
 use std::error::Error;
@@ -18,6 +21,8 @@ use object_store::local::LocalFileSystem;
 use object_store::path::Path;
 use object_store::prefix::PrefixStore;
 use object_store::{GetOptions, ObjectStore, ObjectStoreExt};
+
+use crc_uploads::CrcUploads;
 
 pub use clouds::s3_credentials;
 pub use object_store::aws::AwsCredentialProvider;
@@ -43,6 +48,8 @@ pub enum BucketError {
 #[derive(Clone)]
 pub struct Bucket {
     store: Arc<dyn ObjectStore>,
+    /// Only for S3.
+    crc_uploads: Option<Arc<CrcUploads>>,
     directory: Option<PathBuf>,
 }
 
@@ -63,11 +70,7 @@ impl Bucket {
             }
             Some(BucketUrl::Cloud(cloud, name, prefix)) => {
                 let prefix = Path::parse(prefix).map_err(|error| format!("remote.url: {error}"))?;
-                let store = Arc::new(PrefixStore::new(clouds::open(cloud, name, config)?, prefix));
-                Some(Bucket {
-                    store,
-                    directory: None,
-                })
+                Some(clouds::open(cloud, name, prefix, config)?)
             }
         })
     }
@@ -86,6 +89,7 @@ impl Bucket {
         );
         Ok(Bucket {
             store: Arc::new(store),
+            crc_uploads: None,
             directory: Some(directory),
         })
     }
@@ -106,8 +110,12 @@ impl Bucket {
 
     /// Writes an object, which appears whole or not at all.
     pub async fn put(&self, path: &str, contents: Bytes) -> Result<()> {
-        let written = self.store.put(&path.into(), contents.into()).await;
-        written.map(drop).map_err(unavailable("write", path))
+        let (location, contents) = (path.into(), contents.into());
+        let written = match &self.crc_uploads {
+            Some(uploads) => uploads.put(&location, contents, &*self.store).await,
+            None => self.store.put(&location, contents).await.map(drop),
+        };
+        written.map_err(unavailable("write", path))
     }
 
     /// Reads an object, or a part of it.

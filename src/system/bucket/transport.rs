@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use http::{Method, Request, Response};
+use http::{header, HeaderMap, Method, Request, Response};
 use http_body_util::BodyExt;
 use klamm_config::Remote;
 use klamm_transport::{http_agent, ClientTls};
@@ -14,6 +14,8 @@ use object_store::client::{
 };
 use object_store::ClientOptions;
 use ureq::Agent;
+
+use crate::crc_uploads::{CrcVerified, CRC_HEADER};
 
 /// An upload may take as much longer as its bytes need at this rate.
 const BYTES_PER_SECOND_MIN: u64 = 256 << 10;
@@ -54,7 +56,13 @@ impl Transport {
         })
     }
 
-    fn send(&self, request: Request<()>, body: &[u8]) -> Result<Response<Bytes>, ureq::Error> {
+    fn send(
+        &self,
+        request: Request<()>,
+        body: &[u8],
+        mut bytes: Vec<u8>,
+    ) -> Result<Response<Bytes>, ureq::Error> {
+        let crc = request.headers().get(CRC_HEADER).cloned();
         let timeout = self.timeout + Duration::from_secs(body.len() as u64 / BYTES_PER_SECOND_MIN);
         let request = self
             .agent
@@ -65,8 +73,11 @@ impl Transport {
             Method::PUT | Method::POST => self.agent.run(request.map(|()| body)),
             _ => self.agent.run(request),
         };
-        let (head, body) = response?.into_parts();
-        let mut bytes = Vec::with_capacity(
+        let (mut head, body) = response?.into_parts();
+        if crc.is_some() && head.headers.get(CRC_HEADER) == crc.as_ref() {
+            head.extensions.insert(CrcVerified);
+        }
+        bytes.reserve_exact(
             body.content_length()
                 .filter(|it| *it < RESPONSE_BYTES_MAX)
                 .unwrap_or(0) as usize,
@@ -95,8 +106,10 @@ impl HttpService for Transport {
             .map(ToString::to_string)
             .unwrap_or_default();
         let (transport, body) = (self.clone(), body.collect().await?.to_bytes());
+        // Each blocking thread may have its own heap, which would keep the memory of the chunks that it has downloaded.
+        let buffer = Vec::with_capacity(requested_bytes(&head.headers).unwrap_or(0));
         let sent = tokio::task::spawn_blocking(move || {
-            transport.send(Request::from_parts(head, ()), &body)
+            transport.send(Request::from_parts(head, ()), &body, buffer)
         })
         .await;
         // The kind `Request` is repeated, which is safe since no object ever changes.
@@ -117,6 +130,12 @@ impl HttpService for Transport {
         };
         Err(HttpError::new(kind, Failure(reason)))
     }
+}
+
+fn requested_bytes(headers: &HeaderMap) -> Option<usize> {
+    let range = headers.get(header::RANGE)?.to_str().ok()?;
+    let (first, last) = range.strip_prefix("bytes=")?.split_once('-')?;
+    Some(last.parse::<usize>().ok()? + 1 - first.parse::<usize>().ok()?)
 }
 
 /// A missing object is no refusal. The rest of the body is left out, since it may repeat the request's token.
