@@ -182,8 +182,7 @@ impl PartitionHandle {
         if let Some(found) = self.sleeping_leader().and_then(|it| it.find_offset(&ask)) {
             return found;
         }
-        let found = self.ask_leader(ask).await;
-        found.unwrap_or_else(|why| Err(self.refusal(why, RETRY_READ)))
+        self.request(ask, RETRY_READ).await
     }
 
     /// Asks the leader.
@@ -194,8 +193,7 @@ impl PartitionHandle {
         {
             return found;
         }
-        let found = self.ask_leader(ask).await;
-        found.unwrap_or_else(|why| Err(self.refusal(why, RETRY_READ)))
+        self.request(ask, RETRY_READ).await
     }
 
     /// Answers like [`Self::read`], but wakes nothing, if the offset is below the start of the local log.
@@ -211,21 +209,18 @@ impl PartitionHandle {
 
     /// Asks the leader.
     pub(crate) async fn survey(&self, ask: SurveyLog) -> Result<Survey, Refusal> {
-        let found = self.ask_leader(ask).await;
-        found.unwrap_or_else(|why| Err(self.refusal(why, RETRY_READ)))
+        self.request(ask, RETRY_READ).await
     }
 
     /// Asks the leader.
     pub(crate) async fn read_stable(&self, ask: ReadStable) -> Result<StableRead, Refusal> {
         self.mark_used();
-        let found = self.ask_leader(ask).await;
-        found.unwrap_or_else(|why| Err(self.refusal(why, RETRY_READ)))
+        self.request(ask, RETRY_READ).await
     }
 
     /// Asks the leader.
     pub(crate) async fn restore_marker(&self, ask: RestoreMarker) -> Result<(), Refusal> {
-        let done = self.ask_leader(ask).await;
-        done.unwrap_or_else(|why| Err(self.refusal(why, RETRY_READ)))
+        self.request(ask, RETRY_READ).await
     }
 
     /// The producers that this replica remembers, in either role.
@@ -246,8 +241,17 @@ impl PartitionHandle {
     /// Returns when the leader has deleted them. [`Deleted`] waits for the other replicas.
     pub async fn delete_records(&self, ask: DeleteRecords) -> Result<Deleted, Refusal> {
         self.await_acknowledged().await;
-        let deleted = self.ask_leader(ask).await;
-        deleted.unwrap_or_else(|why| Err(self.refusal(why, ErrorCode::ThrottlingQuotaExceeded)))
+        self.request(ask, ErrorCode::ThrottlingQuotaExceeded).await
+    }
+
+    /// Asks the leader, for an answer that may be a refusal.
+    async fn request<M, T: Send>(&self, message: M, if_overloaded: ErrorCode) -> Result<T, Refusal>
+    where
+        M: Message<Result = Result<T, Refusal>> + Send + 'static,
+        PartitionLeader: Handler<M>,
+    {
+        let answer = self.ask_leader(message).await;
+        answer.unwrap_or_else(|why| Err(self.refusal(why, if_overloaded)))
     }
 
     async fn ask_leader<M>(&self, message: M) -> Result<M::Result, Unavailable>

@@ -82,18 +82,11 @@ impl Handler<RestoreMarker> for PartitionLeader {
 
     fn handle(&mut self, ask: RestoreMarker, context: &mut Self::Context) -> Self::Result {
         self.replica.check_epoch(ask.epoch)?;
-        let log = &mut self.keeper.log;
+        let log = &self.keeper.log;
         if self.recovery != Some(Recovery::Download) || log.end_offset() != ask.offset {
             return Err(ErrorCode::NotLeaderOrFollower.into());
         }
-        let appended = log.append_marker(
-            &ask.marker,
-            TransactionVersion::V1,
-            ask.epoch,
-            Timestamp::now(),
-        );
-        let appended = appended.map_err(|error| self.append_failed(&error, context))?;
-        let appended = appended.map_err(|error| Refusal::new(error.code(), error.to_string()))?;
+        let appended = self.append_marker(&ask.marker, TransactionVersion::V1, context)?;
         let released = self.replica.appended(appended.next_offset, Uptime::now());
         self.release(released);
         self.commit_appended(context);

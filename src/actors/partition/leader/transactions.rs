@@ -145,12 +145,21 @@ impl PartitionLeader {
             }
         };
         (self.verifications).admit_marker(marker.producer, request.version, token)?;
-        let (epoch, now) = (self.replica.epoch(), Timestamp::now());
-        let appended = (self.keeper.log).append_marker(&marker, request.version, epoch, now);
-        let appended = appended.map_err(|error| self.append_failed(&error, context))?;
-        let appended = appended.map_err(|error| Refusal::new(error.code(), error.to_string()))?;
+        let appended = self.append_marker(&marker, request.version, context)?;
         self.verifications.marker_appended(producer_id);
         Ok(appended)
+    }
+
+    pub(super) fn append_marker(
+        &mut self,
+        marker: &Marker,
+        version: TransactionVersion,
+        context: &mut Context<Self>,
+    ) -> Result<AppendedBatch, Refusal> {
+        let (epoch, now) = (self.replica.epoch(), Timestamp::now());
+        let appended = self.keeper.log.append_marker(marker, version, epoch, now);
+        let appended = appended.map_err(|error| self.append_failed(&error, context))?;
+        appended.map_err(|error| Refusal::new(error.code(), error.to_string()))
     }
 }
 
