@@ -33,6 +33,19 @@ pub struct Folder {
     pub(crate) path: String,
 }
 
+/// The objects that can be deleted from a folder.
+pub struct Garbage {
+    manifests: Vec<String>,
+    others: Vec<String>,
+}
+
+impl Garbage {
+    /// Whether there are none.
+    pub fn is_empty(&self) -> bool {
+        self.manifests.is_empty() && self.others.is_empty()
+    }
+}
+
 /// A name that no object has had.
 pub fn new_name(sequence: u64, epoch: LeaderEpoch, kind: ObjectKind) -> ObjectName {
     ObjectName {
@@ -108,9 +121,12 @@ impl Archive {
             .put(&format!("{cluster}/{new}"), "\n".into())
             .await?;
         let earlier = listed.iter().filter(|it| it.broker == new.broker);
-        self.bucket
+        // If this fails, the next claim tries again.
+        _ = self
+            .bucket
             .delete(&cluster.0, earlier.map(Claim::to_string).collect())
-            .await
+            .await;
+        Ok(())
     }
 
     /// Deletes a marker that the cluster hasn't accepted.
@@ -166,14 +182,20 @@ impl Folder {
 
     /// The size of each object.
     pub async fn list(&self) -> Result<BTreeMap<ObjectName, u64>> {
-        self.sweep(|_| false).await
+        Ok(self.sort_out(|_| false).await?.0)
     }
 
-    /// Deletes the garbage, and returns the size of each other object. What no broker has written stays.
-    pub async fn sweep(
+    /// Finds the garbage, and deletes it.
+    pub async fn sweep(&self, is_garbage: impl FnMut(ObjectName) -> bool) -> Result<()> {
+        let (_, garbage) = self.sort_out(is_garbage).await?;
+        self.delete_garbage(garbage).await
+    }
+
+    /// The size of each object that stays, and the garbage. What no broker has written is in neither.
+    pub async fn sort_out(
         &self,
         mut is_garbage: impl FnMut(ObjectName) -> bool,
-    ) -> Result<BTreeMap<ObjectName, u64>> {
+    ) -> Result<(BTreeMap<ObjectName, u64>, Garbage)> {
         let (mut manifests, mut others, mut kept) = (Vec::new(), Vec::new(), BTreeMap::new());
         for (file, size) in self.archive.bucket.list(&self.path).await? {
             let unfinished = file.split_once('#').map(|it| it.0);
@@ -184,11 +206,15 @@ impl Folder {
                 _ => {}
             }
         }
-        // In this order, so that every manifest in the bucket has its objects.
+        Ok((kept, Garbage { manifests, others }))
+    }
+
+    /// Manifests go first, so that each one in the bucket has its objects.
+    pub async fn delete_garbage(&self, Garbage { manifests, others }: Garbage) -> Result<()> {
         for names in [manifests, others].into_iter().filter(|it| !it.is_empty()) {
             self.archive.bucket.delete(&self.path, names).await?;
         }
-        Ok(kept)
+        Ok(())
     }
 
     /// Deletes objects that no manifest has.
@@ -215,10 +241,14 @@ impl Folder {
         Ok(manifest)
     }
 
-    /// Writes a manifest, after any new pages that it needs.
+    /// Writes a manifest, after any new pages that it needs. A second attempt writes the same objects, since the first may still arrive.
     pub async fn write_manifest(&self, name: ObjectName, manifest: &mut Manifest) -> Result<()> {
-        loop {
-            let page = new_name(name.sequence, name.epoch, ObjectKind::Page);
+        for number in 0.. {
+            let page = ObjectName {
+                kind: ObjectKind::Page,
+                random: name.random.wrapping_add(number),
+                ..name
+            };
             match manifest.add_page(page) {
                 Some(entries) => self.write_value(page, &entries, None).await?,
                 None => break,

@@ -84,10 +84,13 @@ impl Backup {
         for name in names {
             attempts.push(reader.open(&self.cluster, id, name).await?);
         }
-        let Some(found) = attempts
-            .into_iter()
-            .max_by_key(|it| (it.name.epoch, it.manifest.end))
-        else {
+        let Some(found) = attempts.into_iter().max_by_key(|it| {
+            (
+                it.name.epoch,
+                it.manifest.end,
+                it.check_listing(&listed).is_ok(),
+            )
+        }) else {
             return Ok(None);
         };
         // A listing during an upload can have the manifest without the objects before it.

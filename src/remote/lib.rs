@@ -20,7 +20,7 @@ mod search;
 #[cfg(test)]
 mod tests;
 
-pub use archive::{new_name, Archive, Folder};
+pub use archive::{new_name, Archive, Folder, Garbage};
 pub use backup::Backup;
 pub use data_object::{ObjectBuilder, CHUNK_BYTES, OBJECT_BYTES};
 pub use klamm_bucket::{BucketError, Result};

@@ -128,19 +128,23 @@ impl RemotePartition<'_> {
     /// The chunk with this offset, for a reader that takes at most `bytes_max` of it. If that is all the rest, the next
     /// chunks are downloaded too.
     pub async fn read(&self, offset: Offset, bytes_max: usize) -> Result<Excerpt> {
+        // A fetch may plan its read several times, and only its next one shows that it has got the records.
         self.finish_chunk_before(offset);
-        let (excerpt, position) = self.excerpt(offset).await?;
+        let (excerpt, _) = self.excerpt(offset).await?;
         let first = BatchHeader::each_in(&excerpt.batches)
             .find(|(header, _)| header.next_offset() > offset);
         if first.is_none_or(|(_, place)| {
             place.end.max(place.start.saturating_add(bytes_max)) >= excerpt.batches.len()
         }) {
-            // A fetch may plan its read several times, and only its next one shows that it has got the records.
-            if bytes_max == usize::MAX {
-                self.reader.chunks.finish(&(excerpt.path.clone(), position));
-            }
             self.read_ahead(excerpt.offsets.end);
         }
+        Ok(excerpt)
+    }
+
+    /// The chunk with this offset, for a reader that takes all chunks, each once.
+    pub async fn read_once(&self, offset: Offset) -> Result<Excerpt> {
+        let excerpt = self.peek(offset).await?;
+        self.read_ahead(excerpt.offsets.end);
         Ok(excerpt)
     }
 

@@ -67,7 +67,12 @@ async fn a_long_manifest_is_paged_and_reads_back_whole() {
         }
         manifest.move_start(Offset(start));
         let name = name(ObjectKind::Manifest);
+        let mut late_attempt = manifest.clone();
         folder.write_manifest(name, &mut manifest).await.unwrap();
+        folder
+            .write_manifest(name, &mut late_attempt)
+            .await
+            .unwrap();
         assert_eq!(manifest.pages.len(), pages);
         assert_eq!(folder.read_manifest(name).await.unwrap(), manifest);
     }

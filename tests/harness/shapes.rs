@@ -7,9 +7,10 @@ use std::time::{Duration, Instant};
 
 use klamm_client::{
     Client, ConsumerConfig, DeliveryFuture, NewTopic, Producer, ProducerConfig, ProducerRecord,
-    StartAt, Transaction,
+    Resource, StartAt, Transaction,
 };
 use klamm_model::{Isolation, Offset, Timestamp};
+use klamm_protocol::incremental_alter_configs::AlterConfigOp;
 use klamm_protocol::list_offsets::EARLIEST_LOCAL_TIMESTAMP;
 use klamm_record::Codec;
 
@@ -27,8 +28,8 @@ const COMPACTED: [(&str, &str); 5] = [
 ];
 const TIERED: [(&str, &str); 3] = [
     ("remote.storage.enable", "true"),
-    ("local.retention.ms", "1"),
-    ("segment.ms", "5000"),
+    ("local.retention.bytes", "0"),
+    ("cleanup.policy", "delete"),
 ];
 
 /// A topic with one partition.
@@ -57,7 +58,10 @@ impl Shape {
 pub async fn write_all(client: &Client) -> Vec<Shape> {
     vec![
         compacted_records(client).await,
-        compacted_batches(client).await,
+        with_tombstones(client, "compacted-batches")
+            .await
+            .compact()
+            .await,
         transactions(client, "transactions", &[])
             .await
             .finish()
@@ -83,15 +87,22 @@ pub async fn write_all(client: &Client) -> Vec<Shape> {
     ]
 }
 
-/// The shapes that aren't compacted, combined into two logs of which the broker keeps only the last record. It needs a
+/// The same shapes, combined into three logs of which the broker keeps only the last record. It needs a
 /// `remote.url` and a short `log.retention_check_interval_ms`.
 pub async fn write_tiered(client: &Client) -> Vec<Shape> {
-    let recompressed = [&TIERED[..], &[("compression.type", "gzip")]].concat();
-    let transactions = transactions(client, "tiered-transactions", &recompressed).await;
-    let producers = several_producers(client, "tiered-trimmed", &TIERED).await;
+    let transactions = transactions(
+        client,
+        "tiered-transactions",
+        &[("compression.type", "gzip")],
+    )
+    .await;
+    let producers = several_producers(client, "tiered-trimmed", &[]).await;
+    let mut compacted = with_tombstones(client, "tiered-after-compaction").await;
+    compacted.await_compaction().await;
     vec![
         transactions.tier().await,
         trim(client, producers.tier().await).await,
+        compacted.tier().await,
     ]
 }
 
@@ -111,12 +122,12 @@ async fn compacted_records(client: &Client) -> Shape {
 }
 
 /// Batches that lose some of their records or all, also as the last of their producers, and tombstones that expire.
-async fn compacted_batches(client: &Client) -> Shape {
-    let mut writer = several_producers(client, "compacted-batches", &COMPACTED).await;
+async fn with_tombstones(client: &Client, topic: &'static str) -> Writer {
+    let mut writer = several_producers(client, topic, &COMPACTED).await;
     for key in (0..40).step_by(3) {
         writer.send(&writer.plain.clone(), key, None).await;
     }
-    writer.compact().await
+    writer
 }
 
 /// Idempotent producers with and without compression, of which the later ones write the same keys again.
@@ -264,26 +275,46 @@ impl Writer {
         self.shape
     }
 
-    /// Appends a record that is too new for local retention, and waits until all others are only in the bucket.
+    async fn configure(&self, configs: &[(&str, &str)]) {
+        let changes = configs
+            .iter()
+            .map(|(key, value)| (key.to_string(), AlterConfigOp::Set, Some(value.to_string())));
+        let (admin, topic) = (
+            self.client.admin(),
+            Resource::Topic(self.shape.topic.into()),
+        );
+        admin
+            .alter_configs(&topic, &Vec::from_iter(changes))
+            .await
+            .unwrap();
+    }
+
+    /// Waits until the records are only in the bucket, and appends a local one.
     async fn tier(mut self) -> Shape {
-        self.ahead_ms = 30 * 60_000;
         self.append_last().await;
+        self.configure(&TIERED).await;
         let (admin, topic, begun) = (self.client.admin(), self.shape.topic, Instant::now());
         loop {
             let start = admin
                 .list_offset(topic, 0, EARLIEST_LOCAL_TIMESTAMP)
                 .await
                 .unwrap();
-            if self.shape.records.keys().last() == Some(&start) {
-                return self.shape;
+            if self.shape.records.keys().last() < Some(&start) {
+                self.configure(&[("local.retention.bytes", "-2")]).await;
+                return self.finish().await;
             }
             assert!(begun.elapsed() < WAIT_MAX, "{topic} is local from {start}");
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     }
 
-    /// Starts new segments until only the last value of each key is left.
     async fn compact(mut self) -> Shape {
+        self.await_compaction().await;
+        self.shape
+    }
+
+    /// Starts new segments until only the last value of each key is left.
+    async fn await_compaction(&mut self) {
         self.await_deliveries().await;
         let records = &mut self.shape.records;
         records.retain(|_, it| !it.is_aborted);
@@ -298,7 +329,7 @@ impl Writer {
             self.append_last().await;
             let offsets = self.read_offsets().await;
             if offsets.iter().eq(self.shape.records.keys()) {
-                return self.shape;
+                return;
             }
             assert!(
                 begun.elapsed() < WAIT_MAX,

@@ -1,6 +1,7 @@
 //! Mistakes of operators that must not cost the records in the bucket.
 
 use std::fs;
+use std::path::PathBuf;
 
 use klamm_harness::batches::batch;
 use klamm_harness::damage::Backup;
@@ -10,6 +11,8 @@ use crate::bucket::{name_of, Bucket};
 use crate::poll;
 use crate::topic::*;
 
+const NO_COLLECTION: (&str, &str) = ("KLAMM__REMOTE__GARBAGE_DELAY_MS", "600000");
+
 /// Replaces the only node's data with a copy of a data directory.
 fn start_from(copy: &Backup, brokers: &mut Brokers) {
     let (node, dir) = (brokers.node(1), copy.restore_elsewhere());
@@ -17,6 +20,12 @@ fn start_from(copy: &Backup, brokers: &mut Brokers) {
     node.wipe();
     fs::rename(dir.path(), node.data_dir()).unwrap();
     node.restart();
+}
+
+fn claims_in(bucket: &Bucket) -> Vec<PathBuf> {
+    let mut files = bucket.files();
+    files.retain(|it| name_of(it).ends_with(".claim"));
+    files
 }
 
 fn stop_and_copy(brokers: &mut Brokers) -> Backup {
@@ -30,8 +39,10 @@ fn a_copy_of_the_cluster_leaves_the_bucket_to_the_original() {
     let [mut original, mut clone] = [(); 2].map(|()| bucket.start(1, &[SCRUBS]));
     let topic = original.create_tiered("events", "");
     topic.write_cold(0..10);
-    let copy = stop_and_copy(&mut original);
-    original.node(1).restart();
+    // A snapshot of a running node, which is only moments behind.
+    original.node(1).pause();
+    let copy = Backup::of(original.node(1).data_dir());
+    original.node(1).resume();
     topic.write_cold(10..20);
     let objects = bucket.objects(&topic, ".data");
 
@@ -46,6 +57,43 @@ fn a_copy_of_the_cluster_leaves_the_bucket_to_the_original() {
     );
     topic.write_cold(20..30);
     topic.assert_has(0..30);
+}
+
+#[test]
+fn a_copy_that_started_in_time_writes_no_manifest_after_the_original_has() {
+    let bucket = Bucket::new();
+    let [mut original, mut clone] = [(); 2].map(|()| bucket.start(1, &[NO_COLLECTION]));
+    let topic = original.create_tiered("events", "");
+    start_from(&stop_and_copy(&mut original), &mut clone);
+    original.node(1).restart();
+    topic.write_cold(0..10);
+    let manifests = bucket.objects(&topic, ".manifest");
+
+    Topic::of(&clone, "events").write(0..5, old);
+    clone.await_problem("a copy or a later state of this cluster");
+    assert_eq!(bucket.objects(&topic, ".manifest"), manifests);
+}
+
+#[test]
+fn records_are_found_again_if_the_metadata_have_lost_their_first_commit() {
+    let bucket = Bucket::new();
+    let mut brokers = bucket.start(1, &[]);
+    let topic = brokers.create_tiered("events", "");
+    brokers.node(1).stop();
+    let metadata = Backup::of(&brokers.node(1).data_dir().join("metadata"));
+    brokers.node(1).restart();
+    topic.write_cold(0..10);
+    brokers.node(1).stop();
+
+    metadata.restore();
+    fs::remove_file(brokers.node(1).data_dir().join("metadata-mark")).unwrap();
+    // As if the metadata still had the claim.
+    claims_in(&bucket)
+        .iter()
+        .for_each(|it| fs::remove_file(it).unwrap());
+    brokers.node(1).restart();
+    topic.write_cold(10..20);
+    topic.assert_has(0..20);
 }
 
 #[test]
@@ -73,13 +121,9 @@ fn after_a_return_to_older_disks_the_new_history_is_kept_and_backed_up() {
 
     start_from(&copy, &mut brokers);
     topics.iter().for_each(|it| it.write(10..20, old));
-    let claim = bucket
-        .files()
-        .into_iter()
-        .find(|it| name_of(it).ends_with(".claim"))
-        .unwrap();
-    brokers.await_problem(name_of(&claim));
-    fs::remove_file(claim).unwrap();
+    let claims = claims_in(&bucket);
+    brokers.await_problem(name_of(&claims[0]));
+    claims.iter().for_each(|it| fs::remove_file(it).unwrap());
     topics[0].write_cold(20..30);
     topics[1].write_objects(20..30);
     topics.iter().for_each(|it| it.assert_has(0..30));

@@ -14,7 +14,6 @@ use klamm_harness::raw_cluster::RawCluster;
 use klamm_harness::security::create_user;
 use klamm_harness::wire::Wire;
 use klamm_harness::{batches, http, Connect};
-use klamm_record::{BatchBuilder, Codec, ProducerStamp};
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::{ClientConfig, Message};
 use serde_json::{json, Value};
@@ -161,18 +160,7 @@ fn deleted_keys_stay_deleted_even_if_the_backup_has_missed_their_tombstones() {
         original.create("kept", "-c cleanup.policy=compact"),
         original.create("missed", eager),
     ];
-    let set = |topics: &[Topic], key: &str, value: Option<&str>| {
-        for topic in topics {
-            let mut batch = BatchBuilder::default();
-            batch.append(
-                Timestamp::now(),
-                Some(key.as_bytes()),
-                value.map(str::as_bytes),
-                &[],
-            );
-            topic.append(batch.build(Codec::None, ProducerStamp::NONE).unwrap());
-        }
-    };
+    let set = |topics: &[Topic], key, value| topics.iter().for_each(|it| it.set(key, value));
     let read =
         |brokers: &Brokers, topic| brokers.run(&format!("consume {topic} -o json --until 5"));
     for key in ["unchanged", "updated", "deleted"] {
@@ -347,6 +335,33 @@ fn a_topic_keeps_the_retention_that_it_inherited_from_the_original_brokers() {
 
     let restored = bucket.start_with_backups(1, &[]);
     restored.run("cluster restore");
+    restored.await_retention(1);
+    Topic::of(&restored, "orders").assert_has(0..10);
+}
+
+#[test]
+fn repeating_a_restore_does_not_pretend_to_keep_expired_records() {
+    let bucket = Bucket::new();
+    let mut original = bucket.start_with_backups(
+        1,
+        &[("KLAMM__LOG__RETENTION_CHECK_INTERVAL_MS", "86400000")],
+    );
+    original.run("topic create orders -c retention.ms=1d");
+    Topic::of(&original, "orders").write(0..10, old);
+    original.run("backup now");
+    original.kill_all();
+
+    let restored = bucket.start_with_backups(1, &[]);
+    let first = restored.run("cluster restore");
+    restored
+        .try_run("cluster restore --keep-expired")
+        .expect(1, "orders was restored without");
+    restored.run("topic delete orders");
+    let advice = first
+        .split('`')
+        .find_map(|it| it.strip_prefix("klamm topic restore"))
+        .expect(&first);
+    restored.run(&format!("topic restore {advice}"));
     restored.await_retention(1);
     Topic::of(&restored, "orders").assert_has(0..10);
 }

@@ -137,3 +137,40 @@ fn topics_that_are_deleted_during_an_outage_leave_nothing() {
     brokers.try_run("topic restore orders").expect(1, "orders");
     bucket.verify().expect(0, "intact");
 }
+
+#[test]
+fn a_timestamp_in_the_future_delays_retention_but_not_local_retention() {
+    let bucket = Bucket::new();
+    let brokers = bucket.start(1, &[]);
+    let topic = brokers.create_tiered("events", "");
+    brokers.run("topic alter events -c local.retention.ms=1 -c retention.ms=1");
+    topic.write(0..10, |_| Timestamp::now().0 + DAY_MS / 48);
+    topic.await_offset(LOCAL_START, 10);
+    brokers.await_retention(1);
+    topic.assert_has(0..10);
+}
+
+#[test]
+fn a_value_that_compaction_must_remove_leaves_the_backup_too() {
+    let bucket = Bucket::new();
+    let brokers = bucket.start_with_backups(1, &[("KLAMM__LOG__CLEANER_BACKOFF_MS", "100")]);
+    let topic = brokers.create(
+        "people",
+        "-c cleanup.policy=compact -c max.compaction.lag.ms=100 -c segment.ms=1",
+    );
+    let has = |value: &str| {
+        let mut objects = bucket
+            .objects(&topic, ".data")
+            .into_iter()
+            .flat_map(fs::read);
+        objects.any(|it| String::from_utf8_lossy(&it).contains(value))
+    };
+    for value in ["old address", "new address", "last address"] {
+        topic.set("ann", Some(value));
+        poll(|| has(value), |it| *it);
+    }
+    poll(
+        || ["old address", "last address"].map(has),
+        |it| *it == [false, true],
+    );
+}

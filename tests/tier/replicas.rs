@@ -168,3 +168,27 @@ fn neither_an_open_transaction_nor_a_broken_backup_blocks_an_unclean_leader() {
         .node(2)
         .wait_for_log("broken-0: the records from offset 10 on are lost");
 }
+
+#[test]
+fn an_unclean_leader_reports_where_its_records_replace_those_of_the_backup() {
+    let bucket = Bucket::new();
+    let mut brokers = bucket.start_with_backups(3, &[]);
+    let topic = brokers.create("orders", UNCLEAN);
+    topic.write_objects(0..10);
+    brokers.node(2).stop();
+    bucket.while_down(|| {
+        topic.write(10..15, old);
+        brokers.node(1).kill();
+    });
+    brokers.node(2).restart();
+    assert_eq!(topic.append(batches::batch(&["replaced"; 5])), 10);
+    topic.write_objects(15..20);
+    brokers.node(2).kill();
+
+    brokers.node(1).restart();
+    topic.write_objects(20..30);
+    topic.assert_has(0..30);
+    brokers
+        .node(1)
+        .wait_for_log("replaced at least the records at offsets 10 to 14");
+}

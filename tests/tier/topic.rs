@@ -17,6 +17,7 @@ use klamm_harness::requests::{
 };
 use klamm_harness::wire::Wire;
 use klamm_harness::{batches, Cluster};
+use klamm_record::{BatchBuilder, Codec, ProducerStamp};
 
 use crate::poll;
 
@@ -104,6 +105,18 @@ impl Topic {
             );
         assert_eq!(result.error_code, ErrorCode::None, "{result:?}");
         result.base_offset.0
+    }
+
+    /// Writes a record with a key, or a tombstone.
+    pub fn set(&self, key: &str, value: Option<&str>) {
+        let mut batch = BatchBuilder::default();
+        batch.append(
+            Timestamp::now(),
+            Some(key.as_bytes()),
+            value.map(str::as_bytes),
+            &[],
+        );
+        self.append(batch.build(Codec::None, ProducerStamp::NONE).unwrap());
     }
 
     /// Writes one batch, which must get these offsets. `time` gives the timestamp for each.

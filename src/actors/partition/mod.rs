@@ -61,7 +61,9 @@ pub use trace::{BatchTrace, Milestones};
 pub use traffic::{NodeTraffic, TrafficCounts};
 
 pub(crate) use follower::PartitionFollower;
-pub(crate) use leader::{IsrProposer, PartitionLeader, ReadStable, RestoreMarker, SurveyLog};
+pub(crate) use leader::{
+    IsrProposer, PartitionLeader, ReadStable, RestoreMarker, Survey, SurveyLog,
+};
 pub(crate) use log_keeper::LogKeeper;
 pub(crate) use messages::{Closing, Rested, Update};
 pub(crate) use replica::CorruptionReporter;

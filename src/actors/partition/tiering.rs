@@ -36,7 +36,12 @@ impl Tiering {
     /// The first offset that clients can read from either tier.
     pub fn log_start(&self, log: &Log) -> Offset {
         match self.is_on() {
-            true => self.remote().log_start(log.start_offset()),
+            true => self
+                .metadata
+                .image()
+                .remote()
+                .log(self.id)
+                .log_start(log.start_offset()),
             false => log.start_offset(),
         }
     }
@@ -46,7 +51,7 @@ impl Tiering {
         match self.config.tier {
             Some(TierConfig {
                 local_retention, ..
-            }) => log.apply_limits(local_retention, self.remote().tiered_end(), now),
+            }) => log.apply_local_retention(local_retention, self.remote().tiered_end(), now),
             None => log.apply_retention(now),
         }
     }

@@ -5,7 +5,7 @@
 //! stays garbage, so even a deposed leader may delete it.
 
 use std::collections::{BTreeSet, HashSet};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures_util::{stream, StreamExt};
 use tokio::time::sleep;
@@ -32,12 +32,18 @@ impl Tiers {
                 self.is_ready.send_replace(false);
                 self.ready().await;
             }
+            let checked_at = Instant::now();
             let sources = BTreeSet::from_iter(self.image().restore_sources());
             let visit = async |id: PartitionId| {
                 self.ready().await;
+                // Nothing is deleted while a restore has borrowed the topic's objects.
                 let is_borrowed = sources.contains(&id.topic_id);
                 let collected = self
-                    .collect(id, earlier.remote().log(id), is_borrowed)
+                    .collect(
+                        id,
+                        earlier.remote().log(id),
+                        (!is_borrowed).then_some(checked_at),
+                    )
                     .await;
                 self.report(Activity::Scrub, Some(id), &collected);
                 if collected.is_err() || is_borrowed {
@@ -71,8 +77,13 @@ impl Tiers {
             .collect()
     }
 
-    /// Nothing is deleted while a restore has borrowed the topic's objects.
-    async fn collect(&self, id: PartitionId, earlier: &RemoteLog, is_borrowed: bool) -> Result<()> {
+    /// Deleting takes a claim after `delete_after`. Without that time, it only checks.
+    async fn collect(
+        &self,
+        id: PartitionId,
+        earlier: &RemoteLog,
+        delete_after: Option<Instant>,
+    ) -> Result<()> {
         let is_damage = |it: &Result<()>| {
             matches!(
                 it,
@@ -81,7 +92,7 @@ impl Tiers {
                 ))
             )
         };
-        let swept = self.sweep(id, earlier, !is_borrowed).await;
+        let swept = self.sweep(id, earlier, delete_after).await;
         if !is_damage(&swept) {
             return swept;
         }
@@ -91,7 +102,7 @@ impl Tiers {
             return Ok(());
         }
         let current = image.remote().log(id);
-        let checked = self.sweep(id, current, false).await;
+        let checked = self.sweep(id, current, None).await;
         let is_copy = current
             .manifest
             .as_ref()
@@ -106,23 +117,29 @@ impl Tiers {
         checked
     }
 
-    async fn sweep(&self, id: PartitionId, log: &RemoteLog, may_delete: bool) -> Result<()> {
+    async fn sweep(
+        &self,
+        id: PartitionId,
+        log: &RemoteLog,
+        delete_after: Option<Instant>,
+    ) -> Result<()> {
         let (reader, cluster) = (self.reader()?, &self.node.cluster);
         let partition = match &log.manifest {
             Some(it) => Some(reader.open(cluster, id, it.name).await?),
             None => None,
         };
-        let may_delete = may_delete && !self.image().remote().log(id).is_suspect;
+        let delete_after = delete_after.filter(|_| !self.image().remote().log(id).is_suspect);
         let needed: HashSet<_> = partition
             .iter()
             .flat_map(|it| it.manifest.names())
             .collect();
-        let is_garbage = |name| may_delete && log.has_passed(name) && !needed.contains(&name);
-        let listed = reader
-            .archive
-            .partition(cluster, id)
-            .sweep(is_garbage)
-            .await?;
+        let is_garbage = |name| log.has_passed(name) && !needed.contains(&name);
+        let folder = reader.archive.partition(cluster, id);
+        let (listed, garbage) = folder.sort_out(is_garbage).await?;
+        if let Some(time) = delete_after.filter(|_| !garbage.is_empty()) {
+            self.claim_bucket_after(time).await?;
+            folder.delete_garbage(garbage).await?;
+        }
         Ok(partition.map_or(Ok(()), |it| it.check_listing(&listed))?)
     }
 }

@@ -12,10 +12,12 @@ use tokio::sync::mpsc;
 use super::job::{Job, Outcome};
 use super::{Result, TierError};
 use crate::partition::{
-    AppendItem, AppendKey, AppendReplies, AppendResult, AppendTicket, RestoreMarker, SurveyLog,
+    AppendItem, AppendKey, AppendReplies, AppendResult, AppendTicket, RestoreMarker, Survey,
+    SurveyLog,
 };
 use klamm_engine::group::restored_offset;
 use klamm_engine::replica::Acks;
+use klamm_engine::tier::Manifest;
 use klamm_model::{Marker, Offset, ProducerIdentity, Uptime, CONNECT_TOPIC, OFFSETS_TOPIC};
 use klamm_record::{Batch, RecordError};
 use klamm_remote::{BucketError, Excerpt, RECORDS_BYTES_MAX};
@@ -48,17 +50,19 @@ impl Job<'_> {
             epoch,
             copy_lag: None,
         });
-        let mut next = survey.await?.log.end;
+        let survey = survey.await?;
+        let mut next = survey.log.end;
         let Some(backup) = self.committed().await? else {
             return Ok(Outcome::Finished);
         };
+        self.report_divergence(&backup.manifest, &survey);
         let mut open = self.replica.producers().await?;
         open.retain(|it| it.open_from.is_some());
         for _ in 0..CHUNKS_PER_TURN {
             if !(backup.manifest.start..backup.manifest.end).contains(&next) {
                 return Ok(Outcome::Finished);
             }
-            let mut excerpt = backup.read(next, usize::MAX).await?;
+            let mut excerpt = backup.read_once(next).await?;
             let mut batches = excerpt.parse()?;
             let ending = first_ending(&batches, &open);
             if let Some((offset, _)) = ending {
@@ -84,6 +88,15 @@ impl Job<'_> {
             next = excerpt.offsets.end;
         }
         Ok(Outcome::Unfinished)
+    }
+
+    /// An unclean leader may end with records that were never committed. Its followers may have them by now, so they stay.
+    fn report_divergence(&self, backup: &Manifest, survey: &Survey) {
+        let common = survey.last_epoch.and_then(|it| backup.end_of_epoch(it));
+        if let Some((_, first)) = common.filter(|(_, end)| *end < survey.log.end) {
+            let (name, last) = (self.replica.status().name(), survey.log.end + -1);
+            log::error!("partition {name}: the unclean election has replaced at least the records at offsets {first} to {last} with the new leader's");
+        }
     }
 
     /// Changes the records of the internal topics whose state doesn't hold in a restored cluster.

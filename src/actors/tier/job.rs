@@ -38,7 +38,10 @@ pub enum Outcome {
 
 impl Job<'_> {
     pub async fn run(&self, task: Task) -> Result<Outcome> {
-        let has_gap = self.remote.tier().is_some() && self.remote.end() < self.local().start;
+        let has_gap = self.policy.config.tier.is_some() && self.remote.end() < self.local().start;
+        if has_gap && self.has_later_manifest().await? {
+            return self.reconcile().await;
+        }
         let outcome = match task {
             Task::Download => self.download().await,
             Task::Upload => self.upload().await,
@@ -47,14 +50,15 @@ impl Job<'_> {
             Task::Reconcile => return self.reconcile().await,
         };
         let is_missing = matches!(outcome, Err(TierError::Bucket(BucketError::Missing(_))));
-        // The metadata may have lost commits that were too recent for a claim.
-        match outcome.is_err()
-            && (has_gap || is_missing)
-            && self.last_sequence(&self.folder().list().await?) > self.remote.sequence
-        {
+        match is_missing && self.has_later_manifest().await? {
             true => self.reconcile().await,
             false => outcome,
         }
+    }
+
+    /// The metadata may have lost a commit, but not the claim before it.
+    async fn has_later_manifest(&self) -> Result<bool> {
+        Ok(self.last_sequence(&self.folder().list().await?) > self.remote.sequence)
     }
 
     pub fn folder(&self) -> Folder {
@@ -134,6 +138,7 @@ impl Job<'_> {
     }
 
     pub async fn discard(&self) -> Result<Outcome> {
+        self.tiers.claim_bucket().await?;
         self.commit(self.remote.sequence + 1, None).await?;
         Ok(Outcome::Finished)
     }
@@ -159,25 +164,33 @@ impl Job<'_> {
     async fn write_manifest(&self, name: ObjectName, manifest: Manifest) -> Result<Manifest> {
         let (tiers, id, mut backoff) = (self.tiers, self.replica.id(), RETRY_BACKOFF);
         loop {
-            let mut paged = manifest.clone();
-            let written = self.folder().write_manifest(name, &mut paged).await;
-            let written = written.map(|()| paged).map_err(TierError::from);
+            let written = self.try_write_manifest(name, manifest.clone()).await;
             let epoch = tiers.image().partition(id).map(|it| it.leader_epoch);
-            if written.is_ok() || epoch != Some(self.epoch) {
+            if matches!(written, Ok(_) | Err(TierError::Foreign(_))) || epoch != Some(self.epoch) {
                 return written;
             }
             tiers.report(Activity::Transfer, Some(id), &written);
-            // After a lost mount, the data may have gone elsewhere.
-            if let Err(error @ TierError::Foreign(_)) = tiers.claim_bucket().await {
-                return Err(error);
-            }
+
             tokio::time::sleep(backoff.next_delay()).await;
         }
     }
 
+    async fn try_write_manifest(
+        &self,
+        name: ObjectName,
+        mut manifest: Manifest,
+    ) -> Result<Manifest> {
+        // First, since a restore would take even the manifest of a copy that can't commit it.
+        self.tiers.claim_bucket().await?;
+        self.folder().write_manifest(name, &mut manifest).await?;
+        // After a lost mount, it may have gone elsewhere.
+        self.tiers.check_bucket().await?;
+        Ok(manifest)
+    }
+
     async fn commit(&self, sequence: u64, manifest: Option<ManifestSummary>) -> Result<()> {
         let (partition, epoch, manifest) = (self.replica.id(), self.epoch, manifest.map(Box::new));
-        self.tiers.claim_bucket().await?;
+
         let committed = self
             .tiers
             .commit(RemoteCommand::Commit {

@@ -7,6 +7,7 @@
 //! |---|---|
 //! | `tiered_log` | answers clients from both tiers |
 //! | `registration` | makes sure that this node has the cluster's bucket |
+//! | `claims` | makes sure that no copy of the cluster uses it |
 //! | `scheduler` | finds the partitions that have work to do |
 //! | `job` | one step of that work, which ends with a commit |
 //! | `upload`, `download` | move records between a log and the bucket |
@@ -16,6 +17,7 @@
 //! | `restore` | creates topics from a backup |
 //! | `status` | what operators see |
 
+mod claims;
 mod collector;
 mod download;
 mod job;
@@ -41,6 +43,7 @@ use crate::controller::ControllerHandle;
 use crate::log_dir::LogDir;
 use crate::partition::{LocalTopic, PartitionHandle, Partitions};
 use crate::service::{OnFailure, Services};
+use claims::LastClaim;
 use klamm_config::Remote;
 use klamm_engine::metadata::change::Change;
 use klamm_engine::metadata::remote::RemoteCommand;
@@ -48,8 +51,8 @@ use klamm_engine::metadata::{BrokerDefaults, MetadataImage};
 use klamm_model::{
     lock, Backoff, ClusterId, ErrorCode, PartitionId, Refusal, Timestamp, TRANSACTIONS_TOPIC,
 };
+use klamm_platform::platform;
 use klamm_remote::{Archive, BucketError, Reader};
-use registration::LastClaim;
 use status::{Activity, Problems};
 use upload::UploadLimits;
 
@@ -100,7 +103,7 @@ pub struct Tiers {
     problems: Problems,
 }
 
-#[derive(Debug, thiserror::Error)]
+#[derive(Clone, Debug, thiserror::Error)]
 enum TierError {
     #[error(transparent)]
     Bucket(#[from] BucketError),
@@ -138,7 +141,7 @@ impl Tiers {
             Some(archive) => Some(Reader::new(
                 archive,
                 node.config.cache_bytes,
-                start_thread().await,
+                start_download_thread().await,
             )),
             None => None,
         };
@@ -283,8 +286,14 @@ fn runtime() -> Runtime {
         .unwrap_or_else(|error| panic!("can't start a runtime: {error}"))
 }
 
-async fn start_thread() -> Handle {
+/// Readers of old records yield to the others. Uploads don't, since those that fall behind must read from the disk.
+async fn start_download_thread() -> Handle {
     let (sender, handle) = oneshot::channel();
-    Arbiter::with_tokio_rt(runtime).spawn_fn(|| drop(sender.send(Handle::current())));
+    Arbiter::with_tokio_rt(runtime).spawn_fn(|| {
+        if let Err(error) = platform().lower_thread_priority() {
+            log::debug!("can't lower the priority of downloads: {error}");
+        }
+        _ = sender.send(Handle::current());
+    });
     handle.await.expect("a new arbiter runs its first task")
 }

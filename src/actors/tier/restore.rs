@@ -17,7 +17,8 @@ use klamm_engine::metadata::restore::RestoredTopic;
 use klamm_engine::metadata::{MetadataImage, Topic, TopicConfig};
 use klamm_engine::tier::{ManifestSummary, ObjectKind, Purpose};
 use klamm_model::{
-    plural, ErrorCode, PartitionId, Refusal, Timestamp, TopicId, OFFSETS_TOPIC, TRANSACTIONS_TOPIC,
+    plural, ErrorCode, PartitionId, Refusal, RetentionLimits, Timestamp, TopicId, OFFSETS_TOPIC,
+    TRANSACTIONS_TOPIC,
 };
 use klamm_protocol::restore::{Request, Response};
 use klamm_remote::{new_name, Backup};
@@ -105,10 +106,7 @@ impl Tiers {
         let mut choices = Vec::new();
         for cluster in others {
             choices.push(match archive.backup(cluster.clone()).await {
-                Ok(backup) => format!(
-                    "{cluster} ({})",
-                    plural(backup.image.topic_count(), "topic")
-                ),
+                Ok(backup) => format!("{cluster} ({})", outline(&backup.image)),
                 Err(_) => format!("{cluster} (unreadable)"),
             });
         }
@@ -128,6 +126,20 @@ impl Tiers {
             )),
         }
         .into())
+    }
+}
+
+/// Helps an operator to tell clusters apart.
+fn outline(image: &MetadataImage) -> String {
+    let topics = plural(image.topic_count(), "topic");
+    let uploads = image.remote().logs().flat_map(|(_, it)| &it.manifest);
+    let latest = uploads
+        .map(|it| it.complete_at.0 / 1000)
+        .max()
+        .filter(|it| *it > 0);
+    match latest.and_then(|it| jiff::Timestamp::from_second(it).ok()) {
+        Some(time) => format!("{topics}, written until {time} or later"),
+        None => topics,
     }
 }
 
@@ -209,6 +221,7 @@ impl Restoration<'_> {
 
     async fn of_cluster(&self, image: &MetadataImage, skipped: &[String]) -> Result<Response> {
         let mut missing = self.missing_topics(image, skipped)?;
+        self.check_earlier_run(image)?;
         // First, so that no topic is ever without its ACLs. Only once, or what was deleted since would come back.
         if !self
             .backup
@@ -240,6 +253,27 @@ impl Restoration<'_> {
             remaining_topics,
             ..self.create(missing).await?
         })
+    }
+
+    /// Repeating a restore with `--keep-expired` must not seem to bring back what has expired since the first run.
+    fn check_earlier_run(&self, image: &MetadataImage) -> Result<(), Refusal> {
+        let defaults = self.tiers.node.defaults.as_of(image, None);
+        let expires = |topic: &&Arc<Topic>| {
+            let is_internal = self
+                .backup
+                .image
+                .topic(topic.id)
+                .is_none_or(|it| InternalTopic::of(it.name.as_str(), it.id).is_some());
+            !is_internal
+                && TopicConfig::of(topic, &defaults).retention() != RetentionLimits::default()
+        };
+        match image.topics().filter(|_| self.keeps_expired).find(expires) {
+            Some(topic) => Err(invalid(format!(
+                "{} was restored without --keep-expired: delete it, and use `klamm topic restore`",
+                topic.name
+            ))),
+            None => Ok(()),
+        }
     }
 
     /// Fails if the cluster has topics of its own.

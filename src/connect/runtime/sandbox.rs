@@ -128,6 +128,8 @@ mod tests {
             config.node.data_dir = path("node/data");
             config.cluster.secret_file = Some(path("etc/secret"));
             config.tls.key_file = Some(path("tls/node.key"));
+            config.remote.url = Some(path("mnt/bucket").display().to_string());
+            config.remote.backup_key_file = Some(path("backup/key"));
             config.connect.read_directories = path(directory).display().to_string().into();
             from_config(&config).err().map(|error| error.to_string())
         };
@@ -146,6 +148,10 @@ mod tests {
         }
         assert!(refusal("etc").is_some_and(|it| it.contains("cluster.secret_file")));
         assert!(refusal("tls").is_some_and(|it| it.contains("the key of [tls]")));
+        assert!(refusal("backup").is_some_and(|it| it.contains("remote.backup_key_file")));
+        for directory in ["mnt", "mnt/bucket/cluster"] {
+            assert!(refusal(directory).is_some_and(|it| it.contains("remote.url")));
+        }
         for directory in ["node/data/files/in", "node/database", "elsewhere"] {
             assert_eq!(refusal(directory), None);
         }

@@ -1,6 +1,6 @@
 //! [`Claim`]: how a cluster notices that a copy of itself, or a later state than its own, has used its bucket.
 //!
-//! While a broker uploads, it commits a new claim every few seconds, and then writes an object with that name. So a claim in the
+//! Before a broker commits or deletes objects, it commits a new claim, and then writes an object with that name. So a claim in the
 //! bucket that the metadata don't have comes from another history, whose objects this one would take for garbage.
 
 use std::fmt;

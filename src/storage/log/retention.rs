@@ -10,6 +10,9 @@ use crate::checkpoint::CheckpointJob;
 use crate::fs::free_in_background;
 use klamm_model::{Offset, RetentionLimits, Timestamp};
 
+/// Retention deletes no record before its time, however far ahead that is.
+pub(super) const ANY_TIME: Timestamp = Timestamp(i64::MAX);
+
 /// Removes the files below the log's start, on another thread. If it fails, the next job removes
 /// them.
 ///
@@ -78,19 +81,27 @@ impl Log {
             },
             false => RetentionLimits::default(),
         };
-        self.apply_limits(limits, self.high_watermark, now)
+        self.remove_expired(self.expired_to(limits, now)?, now)
     }
 
-    /// Like [`Self::apply_retention`], with other limits and only below `upper`.
-    pub fn apply_limits(
+    /// Like [`Self::apply_retention`], for a log whose records below `uploaded` are in a bucket.
+    pub fn apply_local_retention(
         &mut self,
         limits: RetentionLimits,
-        upper: Offset,
+        uploaded: Offset,
+        now: Timestamp,
+    ) -> Result<RemovalJob, LogError> {
+        self.remove_expired(self.end_of_excess(limits, uploaded, now, now)?, now)
+    }
+
+    fn remove_expired(
+        &mut self,
+        end: Option<Offset>,
         now: Timestamp,
     ) -> Result<RemovalJob, LogError> {
         self.producers
             .expire(now, self.config.producer_expiration_ms);
-        let mut start = self.expired_to(limits, upper, now)?.unwrap_or(Offset::ZERO);
+        let mut start = end.unwrap_or(Offset::ZERO);
         if start > self.active.base {
             match self.roll(now) {
                 Ok(()) => {}
@@ -105,18 +116,36 @@ impl Log {
         Ok(self.move_start(start))
     }
 
-    /// The end of the oldest segments that exceed these limits, as far as they are committed and below `upper`.
+    /// The end of the oldest segments that exceed these limits, as far as they are committed.
     pub fn expired_to(
+        &self,
+        limits: RetentionLimits,
+        now: Timestamp,
+    ) -> Result<Option<Offset>, LogError> {
+        self.end_of_excess(limits, self.end_offset, now, ANY_TIME)
+    }
+
+    /// The same for limits that only move records to a bucket. A timestamp in the future doesn't delay that.
+    pub fn expired_locally_to(
+        &self,
+        limits: RetentionLimits,
+        now: Timestamp,
+    ) -> Result<Option<Offset>, LogError> {
+        self.end_of_excess(limits, self.end_offset, now, now)
+    }
+
+    fn end_of_excess(
         &self,
         limits: RetentionLimits,
         upper: Offset,
         now: Timestamp,
+        trusted_until: Timestamp,
     ) -> Result<Option<Offset>, LogError> {
         let (upper, mut rest, mut end) = (upper.min(self.high_watermark), self.size_bytes(), None);
         let is_too_large = |rest| limits.bytes.is_some_and(|max| rest >= max);
         for sealed in &self.sealed {
             rest -= sealed.size;
-            let is_old = |ms| self.is_older_than(ms, sealed, now);
+            let is_old = |ms| self.is_older_than(ms, sealed, now, trusted_until);
             if sealed.next > upper || !(is_too_large(rest) || limits.ms.is_some_and(is_old)) {
                 return Ok(end);
             }
@@ -126,13 +155,19 @@ impl Log {
             && self.failure.is_none()
             && self.end_offset <= upper
             && limits != RetentionLimits::default();
-        let goes = may_go && limits.is_exceeded(now - self.time_of_active()?, 0);
+        let goes = may_go && limits.is_exceeded(now - self.time_of_active(trusted_until)?, 0);
         Ok(goes.then_some(self.end_offset).or(end))
     }
 
     /// If that can't be determined now, the segment stays, and so do the later ones.
-    fn is_older_than(&self, ms: i64, sealed: &SealedSegment, now: Timestamp) -> bool {
-        match self.time_of_sealed(sealed) {
+    fn is_older_than(
+        &self,
+        ms: i64,
+        sealed: &SealedSegment,
+        now: Timestamp,
+        trusted_until: Timestamp,
+    ) -> bool {
+        match self.time_of_sealed(sealed, trusted_until) {
             Ok(time) => now - time > ms,
             Err(error) => {
                 let path = segment_path(&self.dir, sealed.base, LOG_SUFFIX);
@@ -143,8 +178,12 @@ impl Log {
     }
 
     /// The time from which the age of a segment counts.
-    pub(super) fn time_of_sealed(&self, sealed: &SealedSegment) -> Result<Timestamp, LogError> {
-        time_of(sealed.largest(&self.fs, &self.dir)?, || {
+    pub(super) fn time_of_sealed(
+        &self,
+        sealed: &SealedSegment,
+        trusted_until: Timestamp,
+    ) -> Result<Timestamp, LogError> {
+        time_of(sealed.largest(&self.fs, &self.dir)?, trusted_until, || {
             let path = segment_path(&self.dir, sealed.base, LOG_SUFFIX);
             let file = self.fs.open_read_only(&path);
             file.and_then(|f| f.modified())
@@ -152,9 +191,9 @@ impl Log {
         })
     }
 
-    pub(super) fn time_of_active(&self) -> Result<Timestamp, LogError> {
+    pub(super) fn time_of_active(&self, trusted_until: Timestamp) -> Result<Timestamp, LogError> {
         let active = &self.active;
-        time_of(active.largest(), || {
+        time_of(active.largest(), trusted_until, || {
             let modified = active.file.modified();
             modified.map_err(LogError::storage("access", &active.path))
         })
@@ -202,12 +241,15 @@ impl Log {
     }
 }
 
-/// Records without a timestamp, or with one before 1970, are as old as their file.
+/// Records without a timestamp, or with one before 1970 or after `trusted_until`, are as old as their file.
 fn time_of(
     largest: Option<LargestTimestamp>,
+    trusted_until: Timestamp,
     modified: impl FnOnce() -> Result<Timestamp, LogError>,
 ) -> Result<Timestamp, LogError> {
-    let newest = largest.map(|it| it.timestamp).filter(|it| it.0 >= 0);
+    let newest = largest
+        .map(|it| it.timestamp)
+        .filter(|it| (Timestamp(0)..=trusted_until).contains(it));
     newest.map_or_else(modified, Ok)
 }
 

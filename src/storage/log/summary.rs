@@ -1,5 +1,6 @@
 //! The summary of a log that is about to be closed.
 
+use super::retention::ANY_TIME;
 use super::{Log, LogError};
 use klamm_model::LogSummary;
 
@@ -12,8 +13,8 @@ impl Log {
             return Ok(None);
         }
         let (first_segment_bytes, first_segment_time) = match self.sealed.front() {
-            Some(first) => (first.size, self.time_of_sealed(first)?),
-            None => (self.active.size, self.time_of_active()?),
+            Some(first) => (first.size, self.time_of_sealed(first, ANY_TIME)?),
+            None => (self.active.size, self.time_of_active(ANY_TIME)?),
         };
         Ok(Some(LogSummary {
             start: self.start_offset,

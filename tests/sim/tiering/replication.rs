@@ -247,7 +247,7 @@ impl World {
         );
         let job = self.replicas[node]
             .log
-            .apply_limits(limits, upper, self.now);
+            .apply_local_retention(limits, upper, self.now);
         self.remove(node, job.unwrap());
         if config.tier.is_some() && self.serving(node).is_some() {
             self.expire_backlog(node);
@@ -265,7 +265,7 @@ impl World {
         limits
             .ms
             .take_if(|ms| newest.is_some_and(|time| self.now - time <= *ms));
-        let expired = log.expired_to(limits, log.end_offset(), self.now).unwrap();
+        let expired = log.expired_to(limits, self.now).unwrap();
         if let Some(before) = expired.filter(|it| *it > remote.tiered_end()) {
             self.events.push("backlogs expired");
             self.delete_in_metadata(node, before);

@@ -24,6 +24,8 @@ pub struct Survey {
     pub log: LocalLog,
     /// Whether it continues the manifest.
     pub agrees: bool,
+    /// The leader epoch of its last record.
+    pub last_epoch: Option<LeaderEpoch>,
     /// With a lag, the end of the segments that have waited long enough.
     pub due_to: Option<Offset>,
 }
@@ -67,10 +69,12 @@ impl PartitionLeader {
         );
         self.gauges
             .set_backlog(remote.end(), log.bytes_from(remote.end()));
-        let expired = self.keeper.tiering.config.tier.and_then(|it| {
-            log.expired_to(it.local_retention, log.end_offset(), now)
-                .ok()?
-        });
+        let expired = self
+            .keeper
+            .tiering
+            .config
+            .tier
+            .and_then(|it| log.expired_locally_to(it.local_retention, now).ok()?);
         self.gauges.set_expired_to(expired.unwrap_or_default());
         let newest = remote
             .tier()
@@ -79,7 +83,7 @@ impl PartitionLeader {
         limits
             .ms
             .take_if(|ms| newest.is_some_and(|time| now - time <= *ms));
-        let before = match log.expired_to(limits, log.end_offset(), now) {
+        let before = match log.expired_to(limits, now) {
             Ok(Some(before)) if before > remote.tiered_end() => before,
             Ok(_) => return,
             Err(error) => return drop(self.refusal("apply retention", &error)),
@@ -111,12 +115,13 @@ impl Handler<SurveyLog> for PartitionLeader {
         let (log, remote) = (&self.keeper.log, self.keeper.tiering.remote());
         let due_to = ask
             .copy_lag
-            .map(|lag| log.expired_to(lag, log.end_offset(), Timestamp::now()));
+            .map(|lag| log.expired_locally_to(lag, Timestamp::now()));
         let due_to = due_to
             .transpose()
             .map_err(|error| self.refusal("read the log", &error))?;
         Ok(Survey {
             log: self.gauges.local_log(remote.end()),
+            last_epoch: log.epoch_of(log.end_offset() + -1),
             agrees: !remote.diverges_from(&LogEpochs(log)),
             due_to: due_to.map(Option::unwrap_or_default),
         })

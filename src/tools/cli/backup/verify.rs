@@ -134,7 +134,7 @@ impl Verifier {
         };
         let mut next = partition.manifest.start;
         while next < partition.manifest.end {
-            let excerpt = partition.read(next, usize::MAX).await?;
+            let excerpt = partition.read_once(next).await?;
             excerpt.parse()?;
             self.bytes.update(|it| it + excerpt.batches.len() as u64);
             next = excerpt.offsets.end;
