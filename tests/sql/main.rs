@@ -2,6 +2,7 @@
 //!
 //! `KLAMM_SQL` names another build of `klamm-sql`.
 
+mod backlog;
 mod bucket;
 mod chains;
 mod chaos;

@@ -1,12 +1,15 @@
 //! [`Input`]: a topic's scans, with the steps that follow them. A record passes all of them, or is malformed.
 
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::Arc;
 
 use datafusion::common::Result;
+use klamm_model::Timestamp;
 use klamm_record::RecordView;
 use klamm_streams::format::FormatError;
 use klamm_streams::Record;
 
+use super::columnar::Columnar;
 use super::expression::Failures;
 use super::operators::Latest;
 use super::plan::Scan;
@@ -19,19 +22,45 @@ use crate::read::{Decoder, Drift, Schemas};
 const BATCH_BYTES: usize = 1 << 20;
 
 /// What a stream's result can inherit.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub struct InputRecord {
     pub key: Option<Vec<u8>>,
     pub is_tombstone: bool,
 }
 
-/// A record, and its changes with the index of their scan. `None` if it has neither a change nor a time.
-type Read = Result<Option<Record<InputRecord, Vec<(usize, Change)>>>, FormatError>;
+/// What the scans pass on.
+#[derive(Clone)]
+pub enum Rows {
+    /// One record's changes, with the index of their scan.
+    OfRecord(Vec<(usize, Change)>),
+    OfBatch(Arc<Columnar>),
+}
+
+impl Rows {
+    pub fn into_changes(self) -> Vec<(usize, Change)> {
+        match self {
+            Rows::OfRecord(changes) => changes,
+            Rows::OfBatch(_) => unreachable!("batches take their own path"),
+        }
+    }
+
+    pub fn into_batch(self) -> Option<Arc<Columnar>> {
+        match self {
+            Rows::OfRecord(_) => None,
+            Rows::OfBatch(batch) => Some(batch),
+        }
+    }
+}
+
+/// `None` for records that have neither a change nor a time.
+type Read = Result<Option<Record<InputRecord, Rows>>, FormatError>;
 
 pub struct Input {
     scans: Vec<(Scan, Decoder, Steps)>,
     schemas: Schemas,
     drift: Option<Drift>,
+    /// Whether its operator takes [`Rows::OfBatch`].
+    pub is_columnar: bool,
     /// How many records the next batch may have.
     batch_records: AtomicUsize,
 }
@@ -70,6 +99,14 @@ impl Scanned {
         self.error.get_or_insert(error);
     }
 
+    /// Whether nothing matters about it but the results of the steps.
+    fn is_plain(&self) -> bool {
+        self.error.is_none()
+            && self.earliest_micros.is_none()
+            && !self.is_skipped
+            && self.changes.is_empty()
+    }
+
     fn finish(self) -> Read {
         self.error.map_or(Ok(()), Err)?;
         let timestamp = match self.earliest_micros {
@@ -79,7 +116,11 @@ impl Scanned {
             Some(micros) => micros.div_euclid(1000),
             None => self.timestamp,
         };
-        Ok(Some(Record::new(self.input, self.changes, timestamp)))
+        Ok(Some(Record::new(
+            self.input,
+            Rows::OfRecord(self.changes),
+            timestamp,
+        )))
     }
 }
 
@@ -89,6 +130,7 @@ impl Input {
             scans: Vec::new(),
             schemas,
             drift,
+            is_columnar: false,
             batch_records: AtomicUsize::new(1),
         }
     }
@@ -99,12 +141,12 @@ impl Input {
         self.scans.push((scan.clone(), decoder, steps.clone()));
     }
 
-    /// Reads some of the first records.
+    /// Reads some of the first records. Each outcome has the number of those that it stands for.
     pub fn read(
         &self,
         records: &[RecordView<'_>],
         partition: i32,
-    ) -> impl Iterator<Item = Read> + use<> {
+    ) -> impl Iterator<Item = (usize, Read)> + use<> {
         let limit = self.batch_records.load(Relaxed);
         let mut scanned = Vec::from_iter(
             records
@@ -127,17 +169,47 @@ impl Input {
         let fitting = BATCH_BYTES * scanned.len() / bytes.max(1);
         self.batch_records
             .store(fitting.clamp(1, 2 * limit), Relaxed);
-        scanned
-            .into_iter()
-            .enumerate()
-            .map(move |(at, mut record)| {
-                for (index, output) in outputs.iter_mut().enumerate() {
-                    while let Some(it) = output.next_up_to(at) {
-                        record.add(index, it.id_suffix, it.row.map_err(FormatError::Malformed));
-                    }
-                }
-                record.finish()
-            })
+        let whole = self.take_whole(records, &mut scanned, &mut outputs);
+        whole.into_iter().chain(one_by_one(scanned, outputs))
+    }
+
+    /// Takes all records, if they can stay in columns.
+    fn take_whole(
+        &self,
+        records: &[RecordView<'_>],
+        scanned: &mut Vec<Scanned>,
+        outputs: &mut Vec<Output>,
+    ) -> Option<(usize, Read)> {
+        let ([(Scan { clock: None, .. }, ..)], [output], true) =
+            (&self.scans[..], &outputs[..], self.is_columnar)
+        else {
+            return None;
+        };
+        let (row_bytes_max, latest) = (
+            output.row_bytes_max()?,
+            output
+                .inputs()
+                .iter()
+                .map(|it| scanned[*it].timestamp)
+                .max()?,
+        );
+        let are_plain = scanned
+            .iter()
+            .zip(records)
+            .all(|(it, raw)| it.is_plain() && raw.headers.is_empty());
+        // A record from the future is counted.
+        let rows = outputs.pop_if(|_| are_plain && latest <= Timestamp::now().0)?;
+        let records = Vec::from_iter(scanned.drain(..).map(|it| (it.id, it.timestamp)));
+        let (count, batch) = (
+            records.len(),
+            Columnar {
+                rows,
+                row_bytes_max,
+                records,
+            },
+        );
+        let record = Record::new(InputRecord::default(), Rows::OfBatch(batch.into()), latest);
+        Some((count, Ok(Some(record))))
     }
 
     fn begin(&self, record: &RecordView<'_>, partition: i32) -> Scanned {
@@ -211,6 +283,33 @@ impl Input {
         }
         steps.run(batch, decoded)
     }
+}
+
+/// Consecutive records without any effect are skipped together.
+fn one_by_one(
+    scanned: Vec<Scanned>,
+    mut outputs: Vec<Output>,
+) -> impl Iterator<Item = (usize, Read)> {
+    let (count, mut rest) = (scanned.len(), scanned.into_iter());
+    std::iter::from_fn(move || {
+        let at = count - rest.len();
+        let next_result = outputs
+            .iter()
+            .filter_map(Output::next_input)
+            .fold(count, usize::min);
+        let before = &rest.as_slice()[..next_result - at];
+        if let skipped @ 1.. = before.iter().take_while(|it| it.is_plain()).count() {
+            rest.nth(skipped - 1);
+            return Some((skipped, Ok(None)));
+        }
+        let mut record = rest.next()?;
+        for (index, output) in outputs.iter_mut().enumerate() {
+            while let Some(it) = output.next_up_to(at) {
+                record.add(index, it.id_suffix, it.row.map_err(FormatError::Malformed));
+            }
+        }
+        Some((1, record.finish()))
+    })
 }
 
 fn latest_input(

@@ -3,6 +3,7 @@
 //! Each operator takes the [`Change`]s of its input's rows, and passes on those of its own. So the result always equals the query
 //! over the records that have been read, in whichever order they came.
 
+mod columnar;
 mod compact;
 mod expression;
 mod input;

@@ -12,7 +12,7 @@ use datafusion::common::Result;
 
 use super::expression::{Expression, Failures};
 use super::results::Results;
-use super::{check_key_size, Change, Failure, Outcome};
+use super::{check_key_size, Change, Failure, Outcome, KEY_BYTES_MAX};
 use crate::data::{batch_of, ColumnReader, Row, Value};
 
 /// What happens to rows between a scan or an operator, and the next operator or the result.
@@ -142,7 +142,7 @@ impl Steps {
 pub struct Output {
     /// Its failures are in reverse order.
     rows: Rows,
-    columns: Vec<ColumnReader>,
+    pub columns: Vec<ColumnReader>,
     checks: Vec<Check>,
     next: usize,
 }
@@ -151,6 +151,35 @@ impl Output {
     /// An estimate of its memory.
     pub fn bytes(&self) -> usize {
         self.rows.batch.get_array_memory_size() + self.rows.inputs.len() * size_of::<Produced>()
+    }
+
+    /// A bound for the size of its rows. `None` unless it is certain without taking them that none fails.
+    pub fn row_bytes_max(&self) -> Option<usize> {
+        let only_size_matters =
+            self.rows.failed.is_empty() && self.checks.iter().all(|it| matches!(it, Check::Key(_)));
+        let bytes: Option<usize> = self.columns.iter().map(ColumnReader::value_bytes_max).sum();
+        bytes.filter(|it| only_size_matters && *it <= KEY_BYTES_MAX)
+    }
+
+    /// For each row that hasn't failed.
+    pub fn inputs(&self) -> &[usize] {
+        &self.rows.inputs
+    }
+
+    pub fn id_suffix(&self, row: usize) -> impl Iterator<Item = i64> + '_ {
+        self.rows.id_suffixes.iter().map(move |it| it[row])
+    }
+
+    /// The input of the next result.
+    pub fn next_input(&self) -> Option<usize> {
+        let failed = self.rows.failed.last().map(|it| it.input);
+        self.rows
+            .inputs
+            .get(self.next)
+            .copied()
+            .into_iter()
+            .chain(failed)
+            .min()
     }
 
     /// The next result, unless it belongs to a later input.

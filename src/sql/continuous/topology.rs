@@ -9,9 +9,10 @@ use klamm_model::lock;
 use klamm_streams::format::{Ignored, Nullable, Raw, Text};
 use klamm_streams::{Data, Record, Stream, Topic, Topology};
 
+use super::columnar::{Columnar, Group};
 use super::compact::Compact;
-use super::input::{Input, InputRecord};
-use super::operators::{Call, Latest, PanePartials, Partial, RowByRow, StreamJoin};
+use super::input::{Input, InputRecord, Rows};
+use super::operators::{Call, Latest, NewRows, PanePartials, Partial, RowByRow, StreamJoin};
 use super::plan::{Branch, Flow, Operator, Origin, Panes, Stateful};
 use super::results::SchemaIds;
 use super::{retry_later, Change, FailedRows, Outcome, Plan};
@@ -77,21 +78,31 @@ impl<R> Plan<R> {
         let mut wiring = Wiring {
             plan: self,
             topics: BTreeMap::new(),
+            batches: BTreeMap::new(),
             operators: 0,
             destination,
         };
-        for (topic, input) in inputs {
-            let records = topology.stream_with_batches(topic, move |records, partition| {
+        for (topic, mut input) in inputs {
+            let is_columnar = !self.is_in_one_task && self.flow.takes_columns_of(topic);
+            input.is_columnar = is_columnar;
+            let mut records = topology.stream_with_batches(topic, move |records, partition| {
                 input.read(records, partition)
             });
+            if is_columnar {
+                let batches;
+                (batches, records) = records.branch(|_, it| matches!(it, Rows::OfBatch(_)));
+                wiring
+                    .batches
+                    .insert(topic, batches.flat_map_values(Rows::into_batch));
+            }
             let records = match self.is_in_one_task {
                 true => records
                     .key_by(|_, _| ())
-                    .flat_map_values(in_parts)
+                    .flat_map_values(|it| in_parts(it.into_changes()))
                     .map_values(Compact)
                     .in_one_task(&wiring.name("input"))
                     .map(|(), Compact(changes)| (None, changes)),
-                false => records.map(|input, changes| (Some(input), changes)),
+                false => records.map(|input, rows| (Some(input), rows.into_changes())),
             };
             wiring.topics.insert(topic, (records, 0..));
         }
@@ -103,6 +114,8 @@ struct Wiring<'a, R> {
     plan: &'a Plan<R>,
     /// A topology reads each topic once. Each has the indexes of its remaining scans, in the order of [`Flow::scans`].
     topics: BTreeMap<&'a str, (Records, RangeFrom<usize>)>,
+    /// What those topics pass on as columns instead.
+    batches: BTreeMap<&'a str, Stream<InputRecord, Arc<Columnar>>>,
     operators: usize,
     destination: &'a Destination<'a>,
 }
@@ -149,15 +162,14 @@ impl<R> Wiring<'_, R> {
         )
     }
 
-    fn operator(
-        &mut self,
-        Stateful {
+    fn operator(&mut self, stateful: &Stateful) -> Stream<Row, Outcome> {
+        let Stateful {
             operator,
             keys,
             inputs,
             ..
-        }: &Stateful,
-    ) -> Stream<Row, Outcome> {
+        } = stateful;
+        let groups = self.groups(stateful);
         let meets_state = inputs.iter().any(Flow::has_state);
         let inputs = Vec::from_iter(
             inputs
@@ -179,9 +191,11 @@ impl<R> Wiring<'_, R> {
             Operator::Aggregate(it, _) if self.plan.dialect.is_first() => input
                 .map_values(|it| (it.old, it.new))
                 .process_with_maps(name, RowByRow(it)),
-            Operator::Aggregate(it, panes) => partials(input, &it.calls, *keys, panes, name)
-                .map_values(Compact)
-                .process_with_maps(name, it),
+            Operator::Aggregate(it, panes) => {
+                partials(input, groups.first(), &it.calls, *keys, panes, name)
+                    .map_values(Compact)
+                    .process_with_maps(name, it)
+            }
             Operator::Sessions(it) => input.map_values(Compact).process_with_maps(name, it),
             Operator::MergingSessions(it) => {
                 let operator = it.clone();
@@ -199,10 +213,7 @@ impl<R> Wiring<'_, R> {
                     .map_values(move |all| Compact(over.candidates(all)))
                     .process_with_maps(name, it)
             }
-            Operator::StreamJoin(it) => sides()
-                .map(|key, (side, change)| ((key, side as u8), change))
-                .with_timestamps()
-                .in_chunks(StreamJoin::append)
+            Operator::StreamJoin(it) => chunks(&sides(), &groups)
                 .map(|(key, side), chunk| (key, (side, chunk.into())))
                 .process_with_maps(name, it),
             Operator::Join(it) => sides().process_with_maps(name, it),
@@ -213,6 +224,15 @@ impl<R> Wiring<'_, R> {
                 .map_values(Compact)
                 .process_with_maps(name, it),
         }
+    }
+
+    /// For each of the operator's inputs, or for none.
+    fn groups(&self, stateful: &Stateful) -> Vec<Stream<Row, Group>> {
+        let (topics, keys) = (stateful.columnar_topics(), stateful.keys);
+        let batches = topics.into_iter().filter_map(|it| self.batches.get(it));
+        batches
+            .map(|it| it.flat_map_records(move |_, batch| batch.into_groups(keys)))
+            .collect()
     }
 
     fn without_failures(&self, outcomes: Stream<Key, Outcome>) -> Changes {
@@ -288,6 +308,7 @@ fn consolidated(changes: Changes) -> Changes {
 /// Aggregates each commit's rows before they are repartitioned.
 fn partials(
     input: &Stream<Row, Change>,
+    groups: Option<&Stream<Row, Group>>,
     calls: &[Call],
     keys: usize,
     panes: Option<Panes>,
@@ -296,9 +317,14 @@ fn partials(
     if let Some(panes) = panes {
         return by_panes(input, calls, panes, name);
     }
-    let calls = calls.to_vec();
-    let partials =
-        input.combine(move |partial: &mut Partial, it| partial.add(&calls, it.old, it.new));
+    let [of_rows, of_groups] = [(); 2].map(|()| calls.to_vec());
+    let mut partials =
+        input.combine(move |partial: &mut Partial, it| partial.add(&of_rows, it.old, it.new));
+    if let Some(groups) = groups {
+        partials = partials.merge(
+            &groups.combine(move |partial: &mut Partial, it| partial.add_group(&of_groups, &it)),
+        );
+    }
     match keys {
         0 => partials.start_with(Row::new(), Partial::default()),
         _ => partials,
@@ -332,6 +358,18 @@ fn by_panes(
             })
         })
         .combine(move |window: &mut Partial, pane| window.merge(&of_panes, &pane))
+}
+
+/// Packs the rows that each side of a [`StreamJoin`] has for a key.
+fn chunks(
+    sides: &Stream<Row, (usize, Change)>,
+    groups: &[Stream<Row, Group>],
+) -> Stream<(Row, u8), Vec<u8>> {
+    let mut rows = sides.map(|key, (side, it)| ((key, side as u8), NewRows::One(it)));
+    for (side, groups) in (0..).zip(groups) {
+        rows = rows.merge(&groups.map(move |key, it| ((key, side), NewRows::Several(it))));
+    }
+    rows.with_timestamps().in_chunks(StreamJoin::append)
 }
 
 /// For an operator that visits a key's neighbouring rows once for all changes of a commit.

@@ -97,6 +97,7 @@ pub fn array_of(kind: &DataType, values: &[&Value<'_>]) -> Result<ArrayRef> {
 
 /// Reads many values of an array faster than [`value_at`].
 pub enum ColumnReader {
+    Booleans(BooleanArray),
     Integers(Int64Array),
     Floats(Float64Array),
     Decimals(Decimal128Array),
@@ -107,6 +108,7 @@ pub enum ColumnReader {
 impl ColumnReader {
     pub fn new(array: &ArrayRef) -> ColumnReader {
         match array.data_type() {
+            DataType::Boolean => Self::Booleans(array.as_boolean().clone()),
             DataType::Int64 => Self::Integers(array.as_primitive().clone()),
             DataType::Float64 => Self::Floats(array.as_primitive().clone()),
             DataType::Decimal128(..) => Self::Decimals(array.as_primitive().clone()),
@@ -120,13 +122,55 @@ impl ColumnReader {
 
     #[inline(always)]
     pub fn get(&self, index: usize) -> Result<Value<'static>> {
-        Ok(match self {
+        match self {
+            Self::Other(it) => value_at(it, index),
+            Self::Texts(it) if it.is_valid(index) => Ok(Value::text(it.value(index).to_owned())),
+            _ => Ok(self.scalar(index)),
+        }
+    }
+
+    /// The size of its largest value. `None` unless its values can be [borrowed](Self::borrowed).
+    pub fn value_bytes_max(&self) -> Option<usize> {
+        let text_bytes = match self {
+            Self::Other(_) => return None,
+            Self::Texts(it) => it.offsets().lengths().max().unwrap_or(0),
+            _ => 0,
+        };
+        Some(size_of::<Value>() + text_bytes)
+    }
+
+    #[inline(always)]
+    pub fn borrowed(&self, index: usize) -> Value<'_> {
+        match self {
+            Self::Texts(it) if it.is_valid(index) => Value::text(it.value(index)),
+            _ => self.scalar(index),
+        }
+    }
+
+    #[inline(always)]
+    fn scalar(&self, index: usize) -> Value<'static> {
+        match self {
+            Self::Booleans(it) if it.is_valid(index) => Value::Boolean(it.value(index)),
             Self::Integers(it) if it.is_valid(index) => Value::Integer(it.value(index)),
             Self::Floats(it) if it.is_valid(index) => Value::float(it.value(index)),
             Self::Decimals(it) if it.is_valid(index) => Value::Decimal(it.value(index)),
-            Self::Texts(it) if it.is_valid(index) => Value::text(it.value(index).to_owned()),
-            Self::Other(it) => value_at(it, index)?,
+            Self::Other(_) => unreachable!("its values must be copied"),
             _ => Value::Null,
+        }
+    }
+
+    /// How many of these rows aren't null.
+    pub fn count(&self, rows: &[usize]) -> usize {
+        let array: &dyn Array = match self {
+            Self::Booleans(it) => it,
+            Self::Integers(it) => it,
+            Self::Floats(it) => it,
+            Self::Decimals(it) => it,
+            Self::Texts(it) => it,
+            Self::Other(it) => it,
+        };
+        array.nulls().map_or(rows.len(), |nulls| {
+            rows.iter().filter(|it| nulls.is_valid(**it)).count()
         })
     }
 }

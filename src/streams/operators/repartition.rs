@@ -111,13 +111,7 @@ impl<K: Data, V: Data> Stream<K, V> {
         name: &str,
         split: impl Fn(K, V) -> I + Send + Sync + 'static,
     ) -> Stream<L, W> {
-        let input = self.by_key(name);
-        let (mut results, out) = input.with_other_keys();
-        input.attach(move |Record { key, value, .. }, context| {
-            split(key, value)
-                .into_iter()
-                .try_for_each(|it| out.emit(it, context))
-        });
+        let mut results = self.by_key(name).flat_map_records(split);
         if let Placement::Unknown = results.placement {
             results.placement = Placement::Together;
         }

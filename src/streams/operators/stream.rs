@@ -167,6 +167,24 @@ impl<K: Clone + 'static, V: Clone + 'static> Stream<K, V> {
         })
     }
 
+    /// Like [`Stream::flat_map`], for results with their own timestamps. These should be those of earlier input.
+    pub fn flat_map_records<
+        L: Clone + 'static,
+        W: Clone + 'static,
+        I: IntoIterator<Item = Record<L, W>>,
+    >(
+        &self,
+        map: impl Fn(K, V) -> I + Send + Sync + 'static,
+    ) -> Stream<L, W> {
+        let (results, out) = self.with_other_keys();
+        self.attach(move |Record { key, value, .. }, context| {
+            map(key, value)
+                .into_iter()
+                .try_for_each(|it| out.emit(it, context))
+        });
+        results
+    }
+
     /// Adds a header to each record.
     pub fn with_header(&self, name: &str, value: &[u8]) -> Self {
         let header = (name.to_owned(), Some(value.to_vec()));

@@ -8,8 +8,9 @@ use klamm_record::RecordView;
 
 use super::repartition::Placement;
 use super::{Data, Outlet, Record, Stream, Table};
+use crate::config::TIMESTAMP_MAX;
 use crate::format::FormatError;
-use crate::task::{Context, Decode, Decoded, Lineage, Plan, Source};
+use crate::task::{Context, Decode, Decoded, DecodedBatch, Lineage, Outcome, Plan, Source};
 use crate::{Error, Result, Topic};
 
 /// The description of a computation. The methods of its [streams](Stream) and [tables](Table) add to it.
@@ -59,19 +60,26 @@ impl Topology {
 
     /// The same for a function that is faster with many records at once. It returns an outcome for each of them, or for as
     /// many of the first as it likes, but at least for one.
-    pub fn stream_with_batches<K: Clone + 'static, V: Clone + 'static, I>(
+    ///
+    /// Each outcome comes with the number of records that it stands for, which is usually 1. Several are committed together, and
+    /// their results get the first one's headers. An error stands for one record, and so must a timestamp that is out of range.
+    pub fn stream_with_batches<K: Clone + Send + 'static, V: Clone + Send + 'static, I>(
         &self,
         topic: &str,
         decode: impl Fn(&[RecordView<'_>], i32) -> I + Send + Sync + 'static,
     ) -> Stream<K, V>
     where
-        I: Iterator<Item = Result<Option<Record<K, V>>, FormatError>> + Send + 'static,
+        I: Iterator<Item = (usize, Result<Option<Record<K, V>>, FormatError>)> + Send + 'static,
     {
         let outlet = Outlet::new();
         let readers = outlet.clone();
         let decode = Decode::InBatches(Box::new(move |batch, partition| {
-            let (readers, outcomes) = (readers.clone(), decode(batch, partition).take(batch.len()));
-            Box::new(outcomes.map(move |it| Ok(it?.map(|record| decoded(record, readers.clone())))))
+            Box::new(Outcomes {
+                rest: decode(batch, partition),
+                records_left: batch.len(),
+                shared: None,
+                readers: readers.clone(),
+            })
         }));
         self.add_source(topic, None, decode, outlet)
     }
@@ -158,6 +166,43 @@ impl Topology {
             Some(mistake) => Err(Error::Invalid(mistake)),
             None => Ok(draft.plan.clone()),
         }
+    }
+}
+
+struct Outcomes<K, V, I> {
+    rest: I,
+    records_left: usize,
+    /// The last one, if it stands for several records.
+    shared: Option<Option<Record<K, V>>>,
+    readers: Outlet<K, V>,
+}
+
+impl<K: Clone + Send + 'static, V: Clone + Send + 'static, I> DecodedBatch for Outcomes<K, V, I>
+where
+    I: Iterator<Item = (usize, Result<Option<Record<K, V>>, FormatError>)> + Send,
+{
+    fn next(&mut self) -> Option<(usize, Outcome)> {
+        let (records, outcome) = self.rest.next()?;
+        assert!(
+            (1..=self.records_left).contains(&records),
+            "an outcome must stand for records of its batch"
+        );
+        self.records_left -= records;
+        let is_valid = |it: &Record<K, V>| (0..=TIMESTAMP_MAX).contains(&it.timestamp.0);
+        self.shared = match &outcome {
+            _ if records == 1 => None,
+            Ok(record) if record.iter().all(is_valid) => Some(record.clone()),
+            _ => panic!("only a single record can be malformed"),
+        };
+        Some((
+            records,
+            outcome.map(|it| Some(decoded(it?, self.readers.clone()))),
+        ))
+    }
+
+    fn repeat(&self) -> Option<Outcome> {
+        let record = self.shared.clone()?;
+        Some(Ok(record.map(|it| decoded(it, self.readers.clone()))))
     }
 }
 

@@ -219,7 +219,10 @@ pub fn feed(task: &mut Task, queues: &mut [InputQueue], outbox: &mut Outbox) -> 
             return Ok(Pause::BeforeMalformed);
         }
         task.process(queue.source, raw, input, now, outbox)?;
-        queue.remove_first();
+        let covered = task.take_covered(queue.source);
+        for _ in 0..=covered {
+            queue.remove_first();
+        }
         count += 1;
         let reads_clock =
             count < RECORDS_PER_CLOCK_READING || count.is_multiple_of(RECORDS_PER_CLOCK_READING);

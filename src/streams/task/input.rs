@@ -5,7 +5,7 @@ use klamm_record::RecordView;
 
 use super::plan::Outcome;
 use super::time::Announcement;
-use super::{Decode, Decoded, SourceId, Task, NO_TIME};
+use super::{Decode, Decoded, DecodedBatch, SourceId, Task, NO_TIME};
 use crate::config::TIMESTAMP_MAX;
 use crate::format::FormatError;
 use crate::{Error, Result};
@@ -19,6 +19,16 @@ pub enum Input {
     Announcement(Announcement),
     Malformed(String),
     Skipped,
+}
+
+/// Where a source is in its batch.
+#[derive(Default)]
+pub(super) struct DecodedAhead {
+    rest: Option<Box<dyn DecodedBatch>>,
+    /// Whether the last outcome is yet to be processed.
+    pub is_unprocessed: bool,
+    /// How many of the next records it stands for too.
+    covered: usize,
 }
 
 impl Input {
@@ -73,6 +83,13 @@ impl Task {
         }
     }
 
+    /// How many further records the input that was just processed has stood for. The caller passes them before it commits.
+    pub fn take_covered(&mut self, id: SourceId) -> usize {
+        let covered = std::mem::take(&mut self.decoded_ahead[id].covered);
+        self.state.counters.records += covered as u64;
+        covered
+    }
+
     /// Without this, a join would silently miss the records of a producer with another partitioner.
     fn check_placement(&self, id: SourceId, raw: &RecordView<'_>) -> Result {
         let partition = self.state.partition;
@@ -97,22 +114,27 @@ impl Task {
             Decode::Each(decode) => return decode(raw, partition),
             Decode::InBatches(decode) => decode,
         };
-        let outcome = match ahead {
-            // A record is decoded again if a turn has ended before it. Those after it are still here.
-            Some((last, _)) if *last == raw.offset => decode(&[*raw], partition).next(),
-            Some((last, rest)) => {
-                *last = raw.offset;
-                rest.next()
-            }
-            None => None,
+        let first_of = |batch: &mut Box<dyn DecodedBatch>| {
+            batch.next().expect("a batch's first record is decoded")
         };
-        outcome.unwrap_or_else(|| {
+        // A record is asked for again if a turn has ended before it. Those after it are still here.
+        if std::mem::replace(&mut ahead.is_unprocessed, true) {
+            let repeated = ahead.rest.as_ref().and_then(|it| it.repeat());
+            return repeated.unwrap_or_else(|| first_of(&mut decode(&[*raw], partition)).1);
+        }
+        if ahead.covered > 0 {
+            ahead.covered -= 1;
+            return Ok(None);
+        }
+        let next = ahead.rest.as_mut().and_then(|it| it.next());
+        let (records, outcome) = next.unwrap_or_else(|| {
             let mut batch = vec![*raw];
             following
                 .take(BATCH_RECORDS_MAX - 1)
                 .for_each(|it| batch.push(it));
-            let (_, outcomes) = ahead.insert((raw.offset, decode(&batch, partition)));
-            outcomes.next().expect("a batch's first record is decoded")
-        })
+            first_of(ahead.rest.insert(decode(&batch, partition)))
+        });
+        ahead.covered = records - 1;
+        outcome
     }
 }

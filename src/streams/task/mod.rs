@@ -12,7 +12,6 @@ use std::any::Any;
 
 use std::sync::Arc;
 
-use klamm_model::Offset;
 use klamm_record::RecordView;
 
 pub use context::{is_null, Context, Headers};
@@ -21,14 +20,15 @@ pub use input::Input;
 pub use layout::Layout;
 pub use outbox::Outbox;
 pub use plan::{
-    BufferId, BufferPlan, Decode, Decoded, DecodedAhead, Destination, Lineage, Output, Plan,
-    Source, SourceId, Stage, StoreId, StorePlan,
+    BufferId, BufferPlan, Decode, Decoded, DecodedBatch, Destination, Lineage, Outcome, Output,
+    Plan, Source, SourceId, Stage, StoreId, StorePlan,
 };
 pub use time::{NO_TIME, QUIET_STEP_MAX_MS};
 
 use crate::state::{Cache, Section, Store};
 use crate::Result;
 use context::Anomaly;
+use input::DecodedAhead;
 use time::{Announcement, Bounds, InputTime, Progress};
 
 /// How often a task announces its progress. It is also how long the others have to notice that they are no longer idle.
@@ -42,8 +42,8 @@ pub struct Task {
     delivery: Delivery,
     /// Whether its joins meet records whose partitions were chosen by another task.
     checks_placement: bool,
-    /// For each source: the offset of the last decoded record, and the rest of its batch.
-    decoded_ahead: Vec<Option<(Offset, DecodedAhead)>>,
+    /// For each source.
+    decoded_ahead: Vec<DecodedAhead>,
     /// Set while no task has a use for its announcements.
     pub is_resting: bool,
     pub state: State,
@@ -119,7 +119,11 @@ impl Task {
         };
         let checks_placement = plan.sources_of(stage).any(|id| plan.is_repartition(id));
         Ok(Task {
-            decoded_ahead: plan.sources.iter().map(|_| None).collect(),
+            decoded_ahead: plan
+                .sources
+                .iter()
+                .map(|_| DecodedAhead::default())
+                .collect(),
             layout,
             stage,
             delivery,
@@ -150,6 +154,7 @@ impl Task {
             self.time_of(&input, now),
             self.layout.config.idle_timeout_ms,
         );
+        self.decoded_ahead[source].is_unprocessed = false;
         let is_input = !self.layout.plan.is_repartition(source);
         if is_input {
             if time == NO_TIME {

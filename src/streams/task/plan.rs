@@ -23,11 +23,19 @@ pub enum Decode {
 }
 
 type DecodeRecord = Box<dyn Fn(&RecordView<'_>, i32) -> Outcome + Send + Sync>;
-type DecodeBatch = Box<dyn Fn(&[RecordView<'_>], i32) -> DecodedAhead + Send + Sync>;
+type DecodeBatch = Box<dyn Fn(&[RecordView<'_>], i32) -> Box<dyn DecodedBatch> + Send + Sync>;
 /// `None` skips the record.
 pub type Outcome = Result<Option<Decoded>, FormatError>;
-pub type DecodedAhead = Box<dyn Iterator<Item = Outcome> + Send>;
+
 pub type Callback = Box<dyn Fn(&mut Context<'_>) -> Result + Send + Sync>;
+
+/// The outcomes of a batch's records.
+pub trait DecodedBatch: Send {
+    /// Also returns for how many records it stands.
+    fn next(&mut self) -> Option<(usize, Outcome)>;
+    /// The last outcome again, if it stands for several records.
+    fn repeat(&self) -> Option<Outcome>;
+}
 
 /// An input record that waits for its turn.
 pub struct Decoded {

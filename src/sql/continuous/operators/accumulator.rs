@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::float_sum::FloatSum;
 use super::Order;
-use crate::data::{Float, Value, DECIMAL_DIGITS_MAX};
+use crate::data::{ColumnReader, Float, Value, DECIMAL_DIGITS_MAX};
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum Function {
@@ -77,6 +77,11 @@ impl Call {
         }
     }
 
+    /// Whether [`Accumulator::add_column`] serves it.
+    pub fn takes_columns(&self) -> bool {
+        !self.keeps_values && self.order.is_none()
+    }
+
     pub fn without_sort_key(&self, argument: &Value<'static>) -> Value<'static> {
         self.order
             .as_ref()
@@ -135,6 +140,34 @@ impl Accumulator {
             }
             _ => unreachable!("the plan has cast it to a decimal or a double"),
         }
+    }
+
+    /// Adds the values in these rows.
+    pub fn add_column(&mut self, function: &Function, column: &ColumnReader, rows: &[usize]) {
+        let count = column.count(rows);
+        let extreme =
+            |it: Option<i64>| it.map_or(Total::None, |it| Total::Extreme(Value::Integer(it)));
+        let total = match (function, column, count == rows.len()) {
+            (Function::Count, ..) => Total::None,
+            (Function::Min, ColumnReader::Integers(all), true) => {
+                extreme(rows.iter().map(|it| all.value(*it)).min())
+            }
+            (Function::Max, ColumnReader::Integers(all), true) => {
+                extreme(rows.iter().map(|it| all.value(*it)).max())
+            }
+            (Function::Sum | Function::Average(_), ColumnReader::Decimals(all), true) => {
+                let numbers = rows.iter().map(|it| i256::from_i128(all.value(*it)));
+                Total::of(numbers.fold(i256::ZERO, i256::wrapping_add))
+            }
+            _ => {
+                let values = rows
+                    .iter()
+                    .map(|it| column.borrowed(*it))
+                    .filter(|it| !it.is_null());
+                return values.for_each(|it| self.add(function, it.into_owned(), 1));
+            }
+        };
+        self.merge(function, Accumulator(count as i64, total));
     }
 
     pub fn merge(&mut self, function: &Function, Accumulator(count, total): Accumulator) {

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::accumulator::Accumulator;
 use super::Call;
+use crate::continuous::columnar::Group;
 use crate::continuous::Change;
 use crate::data::{Row, Value};
 
@@ -30,17 +31,25 @@ pub enum Delta {
 impl Partial {
     /// Takes the calls' columns in a row that leaves the group, and in one that joins it. Returns its size.
     pub fn add(&mut self, calls: &[Call], old: Option<Row>, new: Option<Row>) -> usize {
-        if self.deltas.is_empty() {
-            self.deltas = Vec::from_iter(calls.iter().map(|call| match call.keeps_values {
-                true => Delta::Values(BTreeMap::new()),
-                false => Delta::Total(Accumulator::default()),
-            }));
-        }
+        self.begin(calls);
         if let Some(row) = new {
             self.add_row(calls, row, 1);
         }
         if let Some(row) = old {
             self.add_row(calls, row, -1);
+        }
+        self.size()
+    }
+
+    /// The same for new rows, and calls that [take columns](Call::takes_columns).
+    pub fn add_group(&mut self, calls: &[Call], group: &Group) -> usize {
+        self.begin(calls);
+        self.rows += group.rows.len() as i64;
+        for ((call, delta), column) in calls.iter().zip(&mut self.deltas).zip(group.columns()) {
+            let Delta::Total(total) = delta else {
+                unreachable!("the call keeps no values")
+            };
+            total.add_column(&call.function, column, &group.rows);
         }
         self.size()
     }
@@ -71,6 +80,15 @@ impl Partial {
             Delta::Total(it) => Some(it),
             Delta::Values(_) => None,
         })
+    }
+
+    fn begin(&mut self, calls: &[Call]) {
+        if self.deltas.is_empty() {
+            self.deltas = Vec::from_iter(calls.iter().map(|call| match call.keeps_values {
+                true => Delta::Values(BTreeMap::new()),
+                false => Delta::Total(Accumulator::default()),
+            }));
+        }
     }
 
     fn size(&self) -> usize {

@@ -8,6 +8,7 @@ use klamm_streams::{MapProcessor, MapScope, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::{successor, Result, RESULT_BYTES_MAX};
+use crate::continuous::columnar::Group;
 use crate::continuous::{compact, sortable, Change, Outcome};
 use crate::data::{Row, Value};
 
@@ -49,15 +50,39 @@ impl MapProcessor for StreamJoin {
     }
 }
 
+/// What is added to a chunk.
+#[derive(Clone)]
+pub enum NewRows {
+    One(Change),
+    Several(Group),
+}
+
 impl StreamJoin {
-    /// Adds a row to a chunk.
-    pub fn append(
-        chunk: &mut Vec<u8>,
-        (Change { id, new, .. }, Timestamp(timestamp)): (Change, Timestamp),
-    ) {
-        let row = new.expect("its rows are never removed");
-        chunk.reserve(Value::size_of_all(&row));
-        compact::append(chunk, &Entry { id, row, timestamp });
+    pub fn append(chunk: &mut Vec<u8>, (rows, Timestamp(timestamp)): (NewRows, Timestamp)) {
+        match rows {
+            NewRows::One(Change { id, new, .. }) => {
+                let row = new.expect("its rows are never removed");
+                chunk.reserve(Value::size_of_all(&row));
+                compact::append(chunk, &Entry { id, row, timestamp });
+            }
+            NewRows::Several(group) => Self::append_group(chunk, group),
+        }
+    }
+
+    fn append_group(chunk: &mut Vec<u8>, group: Group) {
+        let (mut id, mut row) = (Row::new(), Vec::new());
+        for (done, &index) in group.rows.iter().enumerate() {
+            id.clear();
+            id.extend(group.id(index));
+            row.clear();
+            row.extend(group.columns().iter().map(|it| it.borrowed(index)));
+            if done == 0 {
+                // Stored, a row takes about half as much.
+                chunk.reserve(group.rows.len() * Value::size_of_all(&row) / 2);
+            }
+            // It has the bytes of an `Entry`.
+            compact::append(chunk, &(&id, &row, group.timestamp(index)));
+        }
     }
 }
 

@@ -5,7 +5,7 @@ use datafusion::common::DFSchema;
 use super::Panes;
 use crate::continuous::expression::{nullable, Expression};
 use crate::continuous::operators::{
-    Aggregate, AsOfJoin, Function, Join, MergingSessions, Over, Sessions, StreamJoin, Upsert,
+    Aggregate, AsOfJoin, Call, Function, Join, MergingSessions, Over, Sessions, StreamJoin, Upsert,
 };
 use crate::continuous::step::{Check, Step, Steps};
 use crate::read::Source;
@@ -82,6 +82,27 @@ impl Operator {
     }
 }
 
+impl Stateful {
+    /// The topic of each input, if it reads them all directly and can take their rows as columns.
+    pub fn columnar_topics(&self) -> Vec<&str> {
+        let takes_columns = match &self.operator {
+            Operator::Aggregate(it, None) => {
+                !it.dialect.is_first() && it.calls.iter().all(Call::takes_columns)
+            }
+            Operator::StreamJoin(_) => true,
+            _ => false,
+        };
+        let topics = self.inputs.iter().map(|input| match &input.branches[..] {
+            [Branch {
+                origin: Origin::Scan(scan),
+                ..
+            }] if takes_columns => Some(&*scan.source.topic),
+            _ => None,
+        });
+        topics.collect::<Option<_>>().unwrap_or_default()
+    }
+}
+
 impl Flow {
     pub(super) fn new(origin: Origin, schema: &DFSchema, changes: Option<&'static str>) -> Flow {
         let steps = Steps::new(nullable(schema), Vec::new());
@@ -110,6 +131,17 @@ impl Flow {
                 Origin::State(it) => it.inputs.iter().flat_map(Flow::scans).collect(),
             });
         of_branches.collect()
+    }
+
+    /// Whether any of its operators can take the topic's rows as columns.
+    pub fn takes_columns_of(&self, topic: &str) -> bool {
+        self.branches.iter().any(|branch| match &branch.origin {
+            Origin::Scan(_) => false,
+            Origin::State(it) => {
+                it.columnar_topics().contains(&topic)
+                    || it.inputs.iter().any(|it| it.takes_columns_of(topic))
+            }
+        })
     }
 
     /// How each column can change, if the rows are groups that are never removed.
