@@ -1,6 +1,8 @@
 //! A backlog is processed in large batches, each as columns or row by row.
 
+use klamm::client::ProducerRecord;
 use klamm::model::Timestamp;
+use klamm_record::Header;
 use serde_json::json;
 
 use crate::server::{numbers, record, Server};
@@ -30,4 +32,24 @@ fn each_record_counts_once_whichever_way_its_batch_takes() {
     server.await_rows("SELECT count(*), sum(n) FROM pairs", &["7999,31992000"]);
     server.await_rows("SELECT count(*) FROM few", &["8"]);
     server.await_rows("SELECT c, s FROM totals", &["7999,31992000"]);
+}
+
+#[test]
+#[ignore = "needs `cargo build -p klamm-sql`"]
+fn a_row_does_not_overtake_the_columns_before_it() {
+    let (server, lines) = (Server::start(), numbers(0..100));
+    server.fill("t", &lines);
+    let headers = [Header {
+        key: "last",
+        value: None,
+    }];
+    server.write([ProducerRecord {
+        headers: &headers,
+        ..record("t", &lines[0])
+    }]);
+    server.run("CREATE TABLE total AS SELECT n >= 0 AS known, count(*) AS c FROM t GROUP BY 1");
+    let _worker = server.worker("state");
+    server.await_rows("SELECT c FROM total", &["101"]);
+    let result = server.consume("total").pop().unwrap();
+    assert!(result["headers"].to_string().contains("last"), "{result}");
 }

@@ -32,6 +32,8 @@ const QUERIES: &str = "
     FROM (SELECT hop(n, '10 milliseconds', '5 milliseconds') AS w, min(n) AS n, sum(n) AS s FROM t AS t (n BIGINT) GROUP BY w)
     QUALIFY row_number() OVER (PARTITION BY n / 25 ORDER BY s DESC) <= 2;
     CREATE STREAM slim WITH (format = protobuf) AS SELECT n FROM t AS t (n BIGINT) WHERE n % 25 < 20;
+    CREATE TABLE sums AS SELECT n / 25 AS block, count(*) AS c, sum(n) AS s FROM t AS t (n BIGINT) GROUP BY block;
+    CREATE STREAM matched AS SELECT t.n FROM t AS t (n BIGINT) JOIN slim ON t.n = slim.n;
     CREATE STREAM bursts WITH (grace = '0s') AS SELECT min(n) AS n, count(*) AS c FROM slim GROUP BY session(n, '2 milliseconds')";
 const BLOCK: i64 = 25;
 
@@ -169,9 +171,18 @@ impl Run {
         );
         // Among all of a block's updates, one completes it, and none goes further.
         let sum = |block: i64| (block * BLOCK..(block + 1) * BLOCK).sum::<i64>();
+        for table in ["blocks", "sums"] {
+            self.await_result(
+                &format!("SELECT c, s FROM records({table}) WHERE block < {blocks} AND c >= {BLOCK} ORDER BY block"),
+                (0..blocks).map(|it| format!("{BLOCK},{}", sum(it))).collect(),
+            );
+        }
         self.await_result(
-            &format!("SELECT c, s FROM records(blocks) WHERE block < {blocks} AND c >= {BLOCK} ORDER BY block"),
-            (0..blocks).map(|it| format!("{BLOCK},{}", sum(it))).collect(),
+            &format!("SELECT n FROM matched WHERE n < {end} ORDER BY n"),
+            (0..end)
+                .filter(|n| n % BLOCK < 20)
+                .map(|n| n.to_string())
+                .collect(),
         );
         self.await_result(
             &format!("SELECT n, c FROM bursts WHERE n < {end} ORDER BY n"),

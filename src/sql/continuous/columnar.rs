@@ -10,7 +10,7 @@ use indexmap::IndexMap;
 use klamm_streams::Record;
 
 use super::step::Output;
-use super::KEY_BYTES_MAX;
+use super::{Change, KEY_BYTES_MAX};
 use crate::data::{ColumnReader, Row, Value};
 
 /// A group is split at this size, so that an operator can treat it like one large row.
@@ -29,6 +29,13 @@ pub struct Group {
     batch: Arc<Columnar>,
     keys: usize,
     pub rows: Vec<usize>,
+}
+
+/// Both paths end in one buffer, which keeps a key's rows in order.
+#[derive(Clone)]
+pub enum KeyedRows {
+    One(Change),
+    Several(Group),
 }
 
 impl Columnar {

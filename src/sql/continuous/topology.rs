@@ -9,10 +9,10 @@ use klamm_model::lock;
 use klamm_streams::format::{Ignored, Nullable, Raw, Text};
 use klamm_streams::{Data, Record, Stream, Topic, Topology};
 
-use super::columnar::{Columnar, Group};
+use super::columnar::{Columnar, Group, KeyedRows};
 use super::compact::Compact;
 use super::input::{Input, InputRecord, Rows};
-use super::operators::{Call, Latest, NewRows, PanePartials, Partial, RowByRow, StreamJoin};
+use super::operators::{Call, Latest, PanePartials, Partial, RowByRow, StreamJoin};
 use super::plan::{Branch, Flow, Operator, Origin, Panes, Stateful};
 use super::results::SchemaIds;
 use super::{retry_later, Change, FailedRows, Outcome, Plan};
@@ -317,14 +317,14 @@ fn partials(
     if let Some(panes) = panes {
         return by_panes(input, calls, panes, name);
     }
-    let [of_rows, of_groups] = [(); 2].map(|()| calls.to_vec());
-    let mut partials =
-        input.combine(move |partial: &mut Partial, it| partial.add(&of_rows, it.old, it.new));
+    let (calls, mut rows) = (calls.to_vec(), input.map_values(KeyedRows::One));
     if let Some(groups) = groups {
-        partials = partials.merge(
-            &groups.combine(move |partial: &mut Partial, it| partial.add_group(&of_groups, &it)),
-        );
+        rows = rows.merge(&groups.map_values(KeyedRows::Several));
     }
+    let partials = rows.combine(move |partial: &mut Partial, rows| match rows {
+        KeyedRows::One(it) => partial.add(&calls, it.old, it.new),
+        KeyedRows::Several(group) => partial.add_group(&calls, &group),
+    });
     match keys {
         0 => partials.start_with(Row::new(), Partial::default()),
         _ => partials,
@@ -365,9 +365,9 @@ fn chunks(
     sides: &Stream<Row, (usize, Change)>,
     groups: &[Stream<Row, Group>],
 ) -> Stream<(Row, u8), Vec<u8>> {
-    let mut rows = sides.map(|key, (side, it)| ((key, side as u8), NewRows::One(it)));
+    let mut rows = sides.map(|key, (side, it)| ((key, side as u8), KeyedRows::One(it)));
     for (side, groups) in (0..).zip(groups) {
-        rows = rows.merge(&groups.map(move |key, it| ((key, side), NewRows::Several(it))));
+        rows = rows.merge(&groups.map(move |key, it| ((key, side), KeyedRows::Several(it))));
     }
     rows.with_timestamps().in_chunks(StreamJoin::append)
 }

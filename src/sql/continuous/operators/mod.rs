@@ -29,7 +29,7 @@ pub use order::Order;
 pub use over::{Over, RankLimit};
 pub use partial::{PanePartials, Partial};
 pub use sessions::Sessions;
-pub use stream_join::{NewRows, StreamJoin};
+pub use stream_join::StreamJoin;
 pub use upsert::Upsert;
 
 use bytes::Bytes;

@@ -8,7 +8,7 @@ use klamm_streams::{MapProcessor, MapScope, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::{successor, Result, RESULT_BYTES_MAX};
-use crate::continuous::columnar::Group;
+use crate::continuous::columnar::{Group, KeyedRows};
 use crate::continuous::{compact, sortable, Change, Outcome};
 use crate::data::{Row, Value};
 
@@ -50,22 +50,15 @@ impl MapProcessor for StreamJoin {
     }
 }
 
-/// What is added to a chunk.
-#[derive(Clone)]
-pub enum NewRows {
-    One(Change),
-    Several(Group),
-}
-
 impl StreamJoin {
-    pub fn append(chunk: &mut Vec<u8>, (rows, Timestamp(timestamp)): (NewRows, Timestamp)) {
+    pub fn append(chunk: &mut Vec<u8>, (rows, Timestamp(timestamp)): (KeyedRows, Timestamp)) {
         match rows {
-            NewRows::One(Change { id, new, .. }) => {
+            KeyedRows::One(Change { id, new, .. }) => {
                 let row = new.expect("its rows are never removed");
                 chunk.reserve(Value::size_of_all(&row));
                 compact::append(chunk, &Entry { id, row, timestamp });
             }
-            NewRows::Several(group) => Self::append_group(chunk, group),
+            KeyedRows::Several(group) => Self::append_group(chunk, group),
         }
     }
 
