@@ -1,7 +1,7 @@
 //! Clients that ask for much and read it late. They take little memory, delay nobody, and still get the right bytes.
 
 use std::fs::{self, File};
-use std::io::{Read, Write};
+use std::io::{ErrorKind, Read, Write};
 use std::net::TcpStream;
 use std::os::unix::fs::FileExt;
 use std::sync::Arc;
@@ -242,11 +242,16 @@ fn a_response_that_began_with_sendfile_is_checked_again_when_its_pages_are_gone(
     });
     // This is beyond what a socket holds. The responses of the first two end before it.
     segment.set_len(6_500_000).unwrap();
-    for (from, wire) in readers.iter_mut().enumerate().take(2) {
-        let (_, response) = wire.receive::<fetch::Api>().unwrap();
-        assert_has_values(response.unwrap(), from, &values);
+    let mut closed = Vec::new();
+    for (from, wire) in readers.iter_mut().enumerate() {
+        // Any response may be shorter than its limit, and so end before it too.
+        match wire.receive::<fetch::Api>() {
+            Ok((_, response)) => assert_has_values(response.unwrap(), from, &values),
+            Err(error) if error.kind() == ErrorKind::UnexpectedEof => closed.push(from),
+            Err(error) => panic!("from {from}: {error}"),
+        }
     }
-    readers[7].expect_close("the truncation");
+    assert!(closed.first() >= Some(&2), "{closed:?}");
     broker.wait_for_log("can't read the rest of a response's records");
 }
 
