@@ -38,26 +38,23 @@ impl LastClaim {
 impl Tiers {
     /// Fails unless the bucket is still the cluster's alone.
     pub(super) async fn check_bucket(&self) -> Result<Vec<Claim>> {
-        let cluster = &self.node.cluster;
-        let claims = match self.reader()?.archive.claims(cluster, self.image().remote().marker.unwrap_or_default()).await {
-Err(BucketError::Missing(path)) => return Err(TierError::Foreign(format!(
-"remote.url isn't the cluster's bucket, since it lacks {path}; to continue without what was in the bucket, create that object"))),
-listed => listed? };
+        let (claims, cluster) = (self.list_claims().await?, &self.node.cluster);
         let foreign = |image: Arc<MetadataImage>| {
-            Vec::from_iter(
-                claims
-                    .iter()
-                    .filter(|it| !image.remote().has_made(**it))
-                    .map(|it| format!("{cluster}/{it}")),
-            )
+            let unknown = claims.iter().filter(|it| !image.remote().has_made(**it));
+            Vec::from_iter(unknown.map(|it| format!("{cluster}/{it}")))
         };
-        if !foreign(self.image()).is_empty() {
-            if let paths @ [_, ..] = &foreign(self.node.controller.current_image().await?)[..] {
-                return Err(TierError::Foreign(format!(
-"a copy or a later state of this cluster has written to the bucket; to give up what that has uploaded, stop it for good and delete {}", paths.join(" and "))));
-            }
+        if foreign(self.image()).is_empty() {
+            return Ok(claims);
         }
-        Ok(claims)
+        // This node's image may only be behind.
+        match &foreign(self.node.controller.current_image().await?)[..] {
+            [] => Ok(claims),
+            paths => Err(TierError::Foreign(format!(
+                "a copy or a later state of this cluster has written to the bucket; \
+                 to give up what that has uploaded, stop it for good and delete {}",
+                paths.join(" and ")
+            ))),
+        }
     }
 
     /// The same, and lets any copy of the cluster know.
@@ -77,6 +74,18 @@ listed => listed? };
         let (begun, outcome) = (Instant::now(), self.write_claim(last.claim).await);
         last.attempt = Some((begun, outcome.clone()));
         outcome
+    }
+
+    async fn list_claims(&self) -> Result<Vec<Claim>> {
+        let archive = &self.reader()?.archive;
+        let marker = self.image().remote().marker.unwrap_or_default();
+        match archive.claims(&self.node.cluster, marker).await {
+            Err(BucketError::Missing(path)) => Err(TierError::Foreign(format!(
+                "remote.url isn't the cluster's bucket, since it lacks {path}; \
+                 to continue without what was in the bucket, create that object"
+            ))),
+            listed => Ok(listed?),
+        }
     }
 
     async fn write_claim(&self, claim: Claim) -> Result<()> {
