@@ -1,7 +1,7 @@
 //! Clients that ask for much and read it late. They take little memory, delay nobody, and still get the right bytes.
 
 use std::fs::{self, File};
-use std::io::{ErrorKind, Read, Write};
+use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::os::unix::fs::FileExt;
 use std::sync::Arc;
@@ -229,7 +229,10 @@ fn records_that_are_damaged_after_their_eviction_are_not_sent() {
 #[test]
 #[ignore = "needs Linux 6.5 with ext4 or XFS"]
 fn a_response_that_began_with_sendfile_is_checked_again_when_its_pages_are_gone() {
-    let setup = Setup::new().with("log.direct_io", "'never'");
+    // With the default budget, responses that are built at the same time get less than they ask for.
+    let setup = Setup::new()
+        .with("log.direct_io", "'never'")
+        .with("listeners.queued_max_response_bytes", 1024 * MIB);
     let broker = setup.start();
     let values = fill(&broker, 60);
     let segment = log_dirs(setup.data_dir())[0].join(format!("{:020}.log", 0));
@@ -242,16 +245,11 @@ fn a_response_that_began_with_sendfile_is_checked_again_when_its_pages_are_gone(
     });
     // This is beyond what a socket holds. The responses of the first two end before it.
     segment.set_len(6_500_000).unwrap();
-    let mut closed = Vec::new();
-    for (from, wire) in readers.iter_mut().enumerate() {
-        // Any response may be shorter than its limit, and so end before it too.
-        match wire.receive::<fetch::Api>() {
-            Ok((_, response)) => assert_has_values(response.unwrap(), from, &values),
-            Err(error) if error.kind() == ErrorKind::UnexpectedEof => closed.push(from),
-            Err(error) => panic!("from {from}: {error}"),
-        }
+    for (from, wire) in readers.iter_mut().enumerate().take(2) {
+        let (_, response) = wire.receive::<fetch::Api>().unwrap();
+        assert_has_values(response.unwrap(), from, &values);
     }
-    assert!(closed.first() >= Some(&2), "{closed:?}");
+    readers[7].expect_close("the truncation");
     broker.wait_for_log("can't read the rest of a response's records");
 }
 
