@@ -76,16 +76,13 @@ impl RawCluster {
     pub fn read_stable(&self, topic: &str, partition: i32) -> TransactionLog {
         let end = self.await_stable(topic, partition);
         let (mut all, mut committed) = (Vec::new(), Vec::new());
-        let (mut from, mut progressed_at) = (0, Instant::now());
+        let (mut from, begun) = (0, Instant::now());
         while from < end {
-            let is_stalled = progressed_at.elapsed() >= WAIT_MAX;
-            assert!(!is_stalled, "the read stalled at {from} of {end}");
+            assert!(begun.elapsed() < WAIT_MAX, "{from} of {end} were read");
             let data = self.fetch(topic, partition, from, Isolation::ReadCommitted, 1 << 18);
             let fetched = batches::split(&data.records.0);
             committed.extend(committed_by_list(&fetched, &data));
-            if let Some(next) = fetched.last().map(next_offset).filter(|it| *it > from) {
-                (from, progressed_at) = (next, Instant::now());
-            }
+            from = fetched.last().map_or(from, next_offset);
             all.extend(fetched);
         }
         let by_markers = committed_by_markers(&all);

@@ -30,13 +30,11 @@ impl Cluster {
         let assigned = consumer.assign(topic, partition, StartAt::Beginning);
         assigned.await.unwrap();
         let mut read = Vec::new();
-        let mut progressed_at = Instant::now();
+        let start = Instant::now();
         while consumer.position(topic, partition) < Some(end) {
             let count = read.len();
-            let is_stalled = progressed_at.elapsed() >= WAIT_MAX;
-            assert!(!is_stalled, "the read stalled after {count} of {end}");
+            assert!(start.elapsed() < WAIT_MAX, "{count} of {end} were read");
             for batch in &consumer.poll(WAIT_MAX).await.unwrap() {
-                progressed_at = Instant::now();
                 for record in batch.records() {
                     read.push((record.offset.0, record.value.unwrap().to_vec()));
                 }
