@@ -21,7 +21,7 @@ KLAMM, WORK, SCALE = os.path.abspath(sys.argv[1]), Path(sys.argv[2]), float(sys.
 RECORD_BYTES = 1000
 ROUNDS = 3
 TIERED = "-c remote.storage.enable=true -c segment.bytes=64MiB -c local.retention.bytes=100MiB"
-STORE = Store()
+STORE = Store(reserved_bytes=int(SCALE * 4 * 2**30))
 
 
 def klamm(words: str) -> str:

@@ -4,6 +4,7 @@ import os
 import re
 import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from threading import Lock
 from urllib.parse import parse_qsl, unquote, urlsplit
 
 DELAY_SECONDS = 0.03
@@ -15,10 +16,18 @@ CHECKSUM = "x-amz-checksum-crc64nvme"
 class Store(ThreadingHTTPServer):
     request_queue_size = 256
 
-    def __init__(self) -> None:
+    def __init__(self, reserved_bytes: int) -> None:
         super().__init__(("127.0.0.1", 0), Handler)
-        self.objects: dict[str, bytes] = {}
+        self.objects: dict[str, memoryview] = {}
         self.requests = 0
+        self.reserved = memoryview(bytearray(b"x") * reserved_bytes)
+        self.lock = Lock()
+
+    def allocate(self, size: int) -> memoryview:
+        """Uses the reserved memory first. New pages would take the cores from the brokers while their latency is measured."""
+        with self.lock:
+            part, self.reserved = self.reserved[:size], self.reserved[size:]
+        return part if len(part) == size else memoryview(bytearray(size))
 
     def serve_in_background(self) -> None:
         """On Linux, only the store's threads get the lower priority."""
@@ -41,7 +50,7 @@ class Handler(BaseHTTPRequestHandler):
         self.answer(200, b"")
 
     def do_POST(self) -> None:
-        keys = re.findall("<Key>(.*?)</Key>", self.body().decode())
+        keys = re.findall("<Key>(.*?)</Key>", str(self.body(), "utf-8"))
         for key in keys:
             self.server.objects.pop(key, None)
         deleted = "".join(f"<Deleted><Key>{key}</Key></Deleted>" for key in keys)
@@ -55,7 +64,7 @@ class Handler(BaseHTTPRequestHandler):
             self.answer(404, b"<Error><Code>NoSuchKey</Code></Error>")
         elif wanted := self.headers["range"]:
             first, last = map(int, re.findall(r"\d+", wanted))
-            self.answer(206, memoryview(contents)[first : last + 1], f"bytes {first}-{last}/{len(contents)}")
+            self.answer(206, contents[first : last + 1], f"bytes {first}-{last}/{len(contents)}")
         else:
             self.answer(200, contents)
 
@@ -68,8 +77,9 @@ class Handler(BaseHTTPRequestHandler):
                 entries.add(f"<CommonPrefixes><Prefix>{prefix}{name}/</Prefix></CommonPrefixes>" if slash else f"<Contents>{details}</Contents>")
         return f"<ListBucketResult>{''.join(sorted(entries))}</ListBucketResult>".encode()
 
-    def body(self) -> bytes:
-        return self.rfile.read(int(self.headers["content-length"] or 0))
+    def body(self) -> memoryview:
+        body = self.server.allocate(int(self.headers["content-length"] or 0))
+        return body[: self.rfile.readinto(body)]
 
     def answer(self, status: int, body: bytes | memoryview, part: str = "") -> None:
         self.server.requests += 1

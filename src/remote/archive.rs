@@ -15,6 +15,7 @@ use serde::Serialize;
 use uuid::Uuid;
 
 use crate::block::{self, BackupKey};
+use crate::spare_buffers::SpareBuffers;
 use crate::Backup;
 
 const PAGES_AT_ONCE: usize = 16;
@@ -24,6 +25,7 @@ const PAGES_AT_ONCE: usize = 16;
 pub struct Archive {
     pub(crate) bucket: Bucket,
     pub(crate) key: Option<Arc<BackupKey>>,
+    pub(crate) spare_buffers: SpareBuffers,
 }
 
 /// The objects of one partition, or a cluster's snapshots.
@@ -70,7 +72,11 @@ impl Archive {
             .map(BackupKey::read)
             .transpose()?
             .map(Arc::new);
-        Ok(Bucket::open(config)?.map(|bucket| Archive { bucket, key }))
+        Ok(Bucket::open(config)?.map(|bucket| Archive {
+            bucket,
+            key,
+            spare_buffers: SpareBuffers::default(),
+        }))
     }
 
     /// `None` without a backup key.

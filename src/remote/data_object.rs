@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use klamm_engine::tier::{DataObject, ObjectName};
 use klamm_model::{LeaderEpoch, Offset, Timestamp};
 use klamm_record::BatchHeader;
@@ -51,7 +52,10 @@ impl ObjectBuilder {
             name,
             key: None,
             offsets: start..start,
-            contents: Vec::with_capacity(bytes + bytes.min(2 * CHUNK_BYTES)),
+            contents: folder
+                .archive
+                .spare_buffers
+                .take(bytes + bytes.min(2 * CHUNK_BYTES)),
             index: Index::default(),
             epochs: Vec::new(),
         }
@@ -121,11 +125,10 @@ impl ObjectBuilder {
                 .fold(Timestamp::NONE, Ord::max),
             uploaded_at: Timestamp::now(),
         };
-        self.folder
-            .archive
-            .bucket
-            .put(&self.folder.path_of(self.name), self.contents.into())
-            .await?;
+        let (archive, contents) = (&self.folder.archive, Bytes::from(self.contents));
+        let path = self.folder.path_of(self.name);
+        archive.bucket.put(&path, contents.clone()).await?;
+        archive.spare_buffers.give_back(contents);
         Ok((entry, self.epochs))
     }
 }

@@ -17,6 +17,7 @@ mod cache;
 mod data_object;
 mod reader;
 mod search;
+mod spare_buffers;
 #[cfg(test)]
 mod tests;
 
