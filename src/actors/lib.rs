@@ -8,6 +8,8 @@
 //! | [`peer`] link | link to or from another node | messages under way, and requests that wait for an answer |
 //! | [`group_coordinator`] | partition of `__consumer_offsets` led by this node | its groups, and requests that wait |
 //! | [`transactions`] coordinator | partition of `__transaction_state` led by this node | its transactional ids, and requests that wait |
+//! | [`share`] coordinator | partition of `__share_group_state` led by this node | the states of its groups' records |
+//! | [`share`]-partition | share group that is reading a partition led by this node | locks, timers, and fetches that wait |
 //! | [`controller`] | node | none: it decides on the metadata, and proposes to the quorum |
 //! | [`supervisor`] | node | which replicas run, and which must be restarted |
 //!
@@ -33,6 +35,7 @@ pub mod partition;
 pub mod peer;
 pub mod replication;
 pub mod service;
+pub mod share;
 pub mod socket;
 pub mod status;
 pub mod supervisor;

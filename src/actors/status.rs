@@ -48,6 +48,10 @@ pub enum Kind {
     HttpConnection,
     /// A long-lived task, see [`service`](crate::service).
     Service,
+    /// Stores the state of share groups.
+    ShareCoordinator,
+    /// Delivers a partition's records to a share group.
+    SharePartition,
     /// Starts and restarts the others.
     Supervisor,
     /// A replica that follows.
@@ -73,6 +77,8 @@ impl Kind {
             Kind::GroupCoordinator => "group_coordinator",
             Kind::HttpConnection => "http_connection",
             Kind::Service => "service",
+            Kind::ShareCoordinator => "share_coordinator",
+            Kind::SharePartition => "share_partition",
             Kind::Supervisor => "guardian",
             Kind::PartitionFollower => "partition_follower",
             Kind::PartitionLeader => "partition_leader",

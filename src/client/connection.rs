@@ -403,7 +403,7 @@ impl Connection {
     }
 
     fn note_throttling(&self, api: ApiKey, pause: Duration) {
-        let wait = QUOTA_WAIT_MAX * u32::from(api == ApiKey::Fetch);
+        let wait = QUOTA_WAIT_MAX * u32::from(matches!(api, ApiKey::Fetch | ApiKey::ShareFetch));
         let deadline = Instant::now() + pause + wait + self.request_timeout;
         let known = &mut self.pending().throttled_deadline;
         *known = Some(deadline).max(*known);

@@ -116,6 +116,7 @@ mod metadata;
 pub mod node;
 mod partitioner;
 mod producer;
+mod queue;
 #[doc(hidden)]
 pub mod raw;
 #[doc(hidden)]
@@ -133,7 +134,7 @@ pub use admin::{
     GroupMembers, NewTopic, OpenTransaction, PartitionLag, PartitionOutcome, PartitionTarget,
     Reassigning, Resource, TransactionDescription, User,
 };
-pub use admin::{ConfigScope, Excerpt, NewToken, Role, Token};
+pub use admin::{ConfigScope, Excerpt, NewToken, Queue, QueuePartition, Role, Token};
 pub use cluster::{Client, ClientConfig};
 pub use consumer::{
     Assignor, Batches, Commits, Consumer, ConsumerConfig, FetchedBatch, FetchedRecords,
@@ -141,6 +142,7 @@ pub use consumer::{
 };
 pub use error::{ClientError, ProduceError};
 pub use groups::GroupOffsets;
+pub use klamm_model::queue::AcknowledgeType;
 pub use klamm_model::{Isolation, QuotaEntity, QuotaKind, ScramMechanism};
 pub use klamm_protocol::sasl::Credentials;
 pub use klamm_transport::{ClientTls, TlsError, TlsFile};
@@ -151,5 +153,6 @@ pub use producer::{
     Producer, ProducerConfig, ProducerRecord, ProducerStats, Transaction, TransactionConfig,
     TransactionError,
 };
+pub use queue::{QueueConsumer, QueueRecord};
 pub use security::Security;
 pub use token_file::{parse_token, read_token};

@@ -13,6 +13,7 @@ pub mod metadata;
 pub mod pattern;
 pub mod quota;
 pub mod replica;
+pub mod share;
 pub mod supervision;
 pub mod tier;
 pub mod transaction;

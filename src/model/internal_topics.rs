@@ -5,6 +5,8 @@
 pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
 /// The topic of the transaction coordinators, as in Kafka.
 pub const TRANSACTIONS_TOPIC: &str = "__transaction_state";
+/// The topic in which share groups keep the states of their records, as in Kafka.
+pub const SHARE_STATE_TOPIC: &str = "__share_group_state";
 /// The topic of the schema registry, as Confluent names it.
 pub const SCHEMAS_TOPIC: &str = "_schemas";
 /// The topic to which brokers write their audit events, each as a JSON record.

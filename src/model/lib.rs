@@ -26,6 +26,7 @@ mod mirror;
 mod offset;
 mod plural;
 mod principal;
+pub mod queue;
 mod quota;
 mod refusal;
 mod resource;
@@ -52,7 +53,7 @@ pub use ids::{
 };
 pub use internal_topics::{
     AUDIT_TOPIC, CONNECT_OFFSETS_TOPIC, CONNECT_TOPIC, KEEP_OFFSET, OFFSETS_TOPIC, SCHEMAS_TOPIC,
-    SQL_PREFIX, TRANSACTIONS_TOPIC,
+    SHARE_STATE_TOPIC, SQL_PREFIX, TRANSACTIONS_TOPIC,
 };
 pub use locks::{lock, read_lock, write_lock};
 pub use mirror::{MIRROR_CUT_OVER_CONFIG, MIRROR_SOURCE_CONFIG};

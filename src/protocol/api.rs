@@ -363,10 +363,24 @@ apis! {
         needs Cluster(DescribeConfigs);
     DescribeTopicPartitions = 75, describe_topic_partitions, message_pack 0..=0, kafka 0..=0, advertised from 0, flexible from 0,
         needs Each(Topic, Describe);
+    ShareGroupHeartbeat = 76, share_group_heartbeat, message_pack 0..=0, kafka 1..=1, advertised from 1, flexible from 0,
+        needs Rules("Read Group, Describe Topic");
+    ShareGroupDescribe = 77, share_group_describe, message_pack 0..=0, kafka 1..=1, advertised from 1, flexible from 0,
+        needs Rules("Describe Group, and Describe Topic for all assigned topics");
+    ShareFetch = 78, share_fetch, message_pack 0..=0, kafka 1..=2, advertised from 1, flexible from 0,
+        needs Rules("Read Group, Read Topic");
+    ShareAcknowledge = 79, share_acknowledge, message_pack 0..=0, kafka 1..=2, advertised from 1, flexible from 0,
+        needs Rules("Read Group, Read Topic");
     AddRaftVoter = 80, add_raft_voter, message_pack 0..=0, kafka 0..=1, advertised from 0, flexible from 0,
         needs Cluster(Alter);
     RemoveRaftVoter = 81, remove_raft_voter, message_pack 0..=0, kafka 0..=0, advertised from 0, flexible from 0,
         needs Cluster(Alter);
+    DescribeShareGroupOffsets = 90, describe_share_group_offsets, message_pack 0..=0, kafka 0..=1, advertised from 0, flexible from 0,
+        needs Rules("Describe Group, Describe Topic");
+    AlterShareGroupOffsets = 91, alter_share_group_offsets, message_pack 0..=0, kafka 0..=0, advertised from 0, flexible from 0,
+        needs Rules("Read Group, Read Topic");
+    DeleteShareGroupOffsets = 92, delete_share_group_offsets, message_pack 0..=0, kafka 0..=0, advertised from 0, flexible from 0,
+        needs Rules("Delete Group, Read Topic");
     DescribeActors = 1000, describe_actors, message_pack 0..=0,
         needs Cluster(Describe);
     #[cfg(feature = "chaos")]

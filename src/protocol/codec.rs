@@ -192,6 +192,7 @@ pub fn response_correlation_id(frame: &[u8]) -> Result<i32, DecodeError> {
 pub fn decode_response<A: Api>(frame: &Bytes) -> Result<(i32, Answer<A::Response>), DecodeError> {
     let payload = match A::KEY {
         ApiKey::Fetch
+        | ApiKey::ShareFetch
         | ApiKey::JoinGroup
         | ApiKey::SyncGroup
         | ApiKey::DescribeGroups

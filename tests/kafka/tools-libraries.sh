@@ -100,6 +100,7 @@ check_shapes() {
         done
         check_library_reader confluent-kafka-go committed "$go_libraries" confluent-kafka-go
     fi
+    check_queues
 }
 
 # check_library_reader NAME ISOLATION COMMAND…

@@ -109,6 +109,7 @@ all_batches_are() {
 . tests/kafka/tools-schemas.sh
 . tests/kafka/tools-metrics.sh
 . tests/kafka/tools-mirror.sh
+. tests/kafka/tools-queues.sh
 . tests/kafka/tools-steady.sh
 . tests/kafka/tools-transactions.sh
 . tests/kafka/tools-security.sh

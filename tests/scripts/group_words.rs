@@ -34,6 +34,7 @@ pub fn show(answer: &Answer, topics: &Topics) -> String {
                 let protocol = match g.protocol {
                     GroupProtocol::Classic => "",
                     GroupProtocol::Consumer => " of consumers",
+                    GroupProtocol::Share => " of share consumers",
                 };
                 format!("{} {:?} {}{protocol}", g.group, g.protocol_type, g.state)
             });
@@ -106,7 +107,7 @@ fn show_group(group: &DescribedGroup) -> String {
 
 pub fn show_record(record: &GroupRecord, topics: &Topics) -> String {
     match record {
-        GroupRecord::Consumer { group, record } => {
+        GroupRecord::Consumer { group, record } | GroupRecord::Share { group, record } => {
             format!("{group} {}", topics.show_record(record))
         }
         GroupRecord::Offset {

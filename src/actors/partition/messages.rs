@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use actix::prelude::*;
+use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::Notify;
 
 use super::leader::TransactionVerifier;
@@ -125,6 +126,14 @@ pub struct AppendKey {
 pub trait AppendReplies: Send + Sync {
     /// Runs on the replica's thread, so it must not block.
     fn deliver(&self, results: Vec<(AppendKey, AppendResult)>);
+}
+
+impl AppendReplies for UnboundedSender<AppendResult> {
+    fn deliver(&self, results: Vec<(AppendKey, AppendResult)>) {
+        results
+            .into_iter()
+            .for_each(|(_, result)| _ = self.send(result));
+    }
 }
 
 /// The obligation to answer one append. Dropped without an answer, by a panic or with a closed mailbox, it answers

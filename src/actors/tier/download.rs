@@ -12,13 +12,15 @@ use tokio::sync::mpsc;
 use super::job::{Job, Outcome};
 use super::{Result, TierError};
 use crate::partition::{
-    AppendItem, AppendKey, AppendReplies, AppendResult, AppendTicket, RestoreMarker, Survey,
-    SurveyLog,
+    AppendItem, AppendKey, AppendResult, AppendTicket, RestoreMarker, Survey, SurveyLog,
 };
 use klamm_engine::group::restored_offset;
 use klamm_engine::replica::Acks;
+use klamm_engine::share::restored_share_state;
 use klamm_engine::tier::Manifest;
-use klamm_model::{Marker, Offset, ProducerIdentity, Uptime, CONNECT_TOPIC, OFFSETS_TOPIC};
+use klamm_model::{
+    Marker, Offset, ProducerIdentity, Uptime, CONNECT_TOPIC, OFFSETS_TOPIC, SHARE_STATE_TOPIC,
+};
 use klamm_record::{Batch, RecordError};
 use klamm_remote::{BucketError, Excerpt, RECORDS_BYTES_MAX};
 use klamm_storage::log::ActiveProducer;
@@ -109,14 +111,17 @@ impl Job<'_> {
             Some(OFFSETS_TOPIC) => {
                 with_values(&batches, |key, value| restored_offset(&image, key, value))
             }
+            Some(SHARE_STATE_TOPIC) => with_values(&batches, |key, value| {
+                restored_share_state(&image, key, value)
+            }),
             Some(CONNECT_TOPIC) => with_values(&batches, self.tiers.node.restored_connector),
             _ => Ok(batches),
         }
     }
 
     async fn append(&self, batches: Vec<Batch>) -> Result<()> {
-        let (sender, mut results) = mpsc::unbounded_channel();
-        let replies = Arc::new(Replies(sender));
+        let (sender, mut results) = mpsc::unbounded_channel::<AppendResult>();
+        let replies = Arc::new(sender);
         self.replica
             .append(Vec::from_iter(batches.into_iter().map(move |batch| {
                 AppendItem {
@@ -134,16 +139,6 @@ impl Job<'_> {
             result.map_err(|it| it.refusal)?;
         }
         Ok(())
-    }
-}
-
-struct Replies(mpsc::UnboundedSender<AppendResult>);
-
-impl AppendReplies for Replies {
-    fn deliver(&self, results: Vec<(AppendKey, AppendResult)>) {
-        results
-            .into_iter()
-            .for_each(|(_, result)| _ = self.0.send(result));
     }
 }
 

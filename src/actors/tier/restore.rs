@@ -18,7 +18,7 @@ use klamm_engine::metadata::{MetadataImage, Topic, TopicConfig};
 use klamm_engine::tier::{ManifestSummary, ObjectKind, Purpose};
 use klamm_model::{
     plural, ErrorCode, PartitionId, Refusal, RetentionLimits, Timestamp, TopicId, OFFSETS_TOPIC,
-    TRANSACTIONS_TOPIC,
+    SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC,
 };
 use klamm_protocol::restore::{Request, Response};
 use klamm_remote::{new_name, Backup};
@@ -241,10 +241,12 @@ impl Restoration<'_> {
             }
         }
         // The groups' offsets come last and alone, since they are lowered to the ends of all other topics.
+        let has_offsets =
+            |it: &Topic| [OFFSETS_TOPIC, SHARE_STATE_TOPIC].contains(&it.name.as_str());
+        let is_last_part = missing.iter().all(|(it, _)| has_offsets(it));
         let (all, mut partitions) = (missing.len(), 0);
         missing.retain(|(it, _)| {
-            let is_next = partitions < PARTITIONS_PER_REQUEST
-                && (all == 1 || it.name.as_str() != OFFSETS_TOPIC);
+            let is_next = partitions < PARTITIONS_PER_REQUEST && (is_last_part || !has_offsets(it));
             partitions += if is_next { it.partitions.len() } else { 0 };
             is_next
         });

@@ -7,6 +7,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::activity::Activity;
 use crate::produce::SchemaValidator;
+use crate::ShareSessions;
 use crate::{Checkers, FetchSessions, InternalTopics, ProducerIds};
 use klamm_actors::balance::Balancing;
 use klamm_actors::controller::ControllerHandle;
@@ -15,6 +16,7 @@ use klamm_actors::integrity::Integrity;
 use klamm_actors::log_dir::LogDir;
 use klamm_actors::partition::{PartitionHandle, Partitions};
 use klamm_actors::peer::Peers;
+use klamm_actors::share::Shares;
 use klamm_actors::status::Registry;
 use klamm_actors::tier::{TieredLog, Tiers};
 use klamm_actors::transactions::Transactions;
@@ -93,6 +95,10 @@ pub struct Coordinators {
     pub groups: GroupCoordinators,
     /// The transaction coordinators on this broker, and the way to those on others.
     pub transactions: Transactions,
+    /// The share-partitions on this broker, and the way to their coordinators.
+    pub shares: Arc<Shares>,
+    /// The members that fetch from them.
+    pub share_sessions: Arc<ShareSessions>,
     /// The block of producer ids that this broker assigns from.
     pub producer_ids: ProducerIds,
     /// Ends the waiting for other members of a group.

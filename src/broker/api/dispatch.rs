@@ -11,6 +11,7 @@ use tokio::time::timeout;
 use super::refusals::{lacks_refusal, refused};
 use super::response_memory::{ResponseBudget, ResponseHold};
 use super::*;
+use crate::queues;
 use klamm_model::Resource;
 use klamm_protocol::api::Needs;
 use klamm_protocol::{ApiKey, Request, Response};
@@ -36,6 +37,15 @@ pub async fn answer(
     if let Request::Fetch(request) = request {
         // What it holds depends on the size of the records.
         return records::fetch::answer(&context.replicas, request, session, &budget.records).await;
+    }
+    if let Request::ShareFetch(request) = request {
+        return Box::pin(queues::share_fetch::answer(
+            &context.coordinators,
+            request,
+            session,
+            &budget.records,
+        ))
+        .await;
     }
     let mut hold = ResponseHold {
         permit: session.limits.acquire_response().await,
@@ -77,7 +87,7 @@ macro_rules! handlers {
                 $($(#[$cfg])? Request::$request(request) => {
                     $subject::$handler::answer(&context$(.$part)?, request, session).await.into()
                 })*
-                Request::Fetch(_) | Request::Produce(_) => unreachable!("they have handlers of their own"),
+                Request::Fetch(_) | Request::ShareFetch(_) | Request::Produce(_) => unreachable!("they have handlers of their own"),
                 Request::SaslHandshake(_) | Request::SaslAuthenticate(_) | Request::ActAs(_) => {
                     unreachable!("the connection answers what changes its caller")
                 }
@@ -95,6 +105,7 @@ handlers! {
     AlterPartitionReassignments => replicas::alter_partition_reassignments(cluster),
     AlterReplicaLogDirs => replicas::alter_replica_log_dirs(replicas),
     AlterRoles => access::alter_roles(cluster),
+    AlterShareGroupOffsets => queues::alter_share_group_offsets,
     AlterUserScramCredentials => access::alter_user_scram_credentials(cluster),
     ApiVersions => cluster::api_versions(cluster),
     ConsumerGroupDescribe => groups::consumer_group_describe(coordinators),
@@ -106,6 +117,7 @@ handlers! {
     DeleteAcls => access::delete_acls(cluster),
     DeleteGroups => groups::delete_groups(coordinators),
     DeleteRecords => records::delete_records(replicas),
+    DeleteShareGroupOffsets => queues::delete_share_group_offsets(coordinators),
     DeleteTopics => topics::delete_topics(cluster),
     DescribeAcls => access::describe_acls(security),
     DescribeActors => cluster::describe_actors(registry),
@@ -122,6 +134,7 @@ handlers! {
     DescribeQuorum => cluster::describe_quorum(cluster),
     DescribeRemote => remote::describe_remote(replicas),
     DescribeRoles => access::describe_roles(security),
+    DescribeShareGroupOffsets => queues::describe_share_group_offsets(coordinators),
     DescribeTopicPartitions => topics::describe_topic_partitions(cluster),
     DescribeTraces => activity::describe_traces(activity),
     DescribeTransactions => transactions::describe_transactions(coordinators),
@@ -153,6 +166,9 @@ handlers! {
     RemoveRaftVoter => cluster::remove_raft_voter(cluster),
     Restore => remote::restore(replicas),
     RevokeTokens => access::revoke_tokens(cluster),
+    ShareAcknowledge => queues::share_acknowledge(coordinators),
+    ShareGroupDescribe => queues::share_group_describe(coordinators),
+    ShareGroupHeartbeat => queues::share_group_heartbeat,
     StartBackup => remote::start_backup(replicas),
     SyncGroup => groups::sync_group(coordinators),
     TxnOffsetCommit => transactions::txn_offset_commit(coordinators),

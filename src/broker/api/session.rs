@@ -11,6 +11,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::CancellationToken;
 
 use crate::produce::UnconfirmedBatches;
+use crate::queues::sessions::ConnectionShareSessions;
 use crate::transactions::temporary_ids::TemporaryIds;
 use crate::{ApiContext, ConnectionFetchSession};
 use klamm_engine::transaction::ConnectionId;
@@ -37,6 +38,7 @@ pub struct Session {
     pub(crate) fetch_session: Rc<ConnectionFetchSession>,
     pub(crate) unconfirmed: Rc<UnconfirmedBatches>,
     pub(crate) temporary_ids: Rc<TemporaryIds>,
+    pub(crate) share_sessions: Rc<ConnectionShareSessions>,
     pub(crate) connection: ConnectionId,
     client: Rc<Client>,
     stopping: Rc<CancellationToken>,
@@ -77,6 +79,7 @@ impl Session {
             fetch_bytes_max,
             fetch_session: Rc::new(ConnectionFetchSession::new(&context.replicas)),
             unconfirmed: Rc::default(),
+            share_sessions: Rc::new(ConnectionShareSessions::new(&context.coordinators)),
             temporary_ids: Rc::new(TemporaryIds::new(&context.coordinators)),
             connection: ConnectionId(CONNECTIONS.fetch_add(1, Relaxed)),
             client: Rc::new(Client {
@@ -193,10 +196,11 @@ impl Session {
         (self.throttle()).set_client(&self.caller().principal, &client_id);
     }
 
-    /// The connection has ended, and with it all waiting for the limits, and its temporary transactional ids.
+    /// The connection has ended, and with it all waiting for the limits, its share sessions and its temporary transactional ids.
     pub fn close(&self) {
         self.limits.close();
         self.temporary_ids.release();
+        self.share_sessions.close(self.connection);
     }
 
     /// The client's address in the format of Kafka's tools.

@@ -1,4 +1,4 @@
-//! Starts the coordinators of consumer groups and of transactions.
+//! Starts the coordinators of groups, of transactions and of share groups' state.
 
 use std::sync::Arc;
 
@@ -8,22 +8,25 @@ use klamm_actors::coordinator::CoordinatorSettings;
 use klamm_actors::group_coordinator::{forget_deleted_topics, GroupCoordinators, GroupCore};
 use klamm_actors::peer::Peers;
 use klamm_actors::service::{OnFailure, Services};
+use klamm_actors::share::{ShareResources, Shares, StateCore};
 use klamm_actors::status::Kind;
 use klamm_actors::supervisor::NodeResources;
+use klamm_actors::tier::Tiers;
 use klamm_actors::transactions::{TransactionCore, TransactionResources, Transactions};
 use klamm_config::{self as config, Config, ConsumerAssignor};
 use klamm_engine::group::{Assignor, ConsumerSettings, GroupSettings};
 use klamm_engine::transaction::TransactionSettings;
-use klamm_model::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use klamm_model::{OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC};
 
 /// Starts a coordinator for each partition of an internal topic that this broker leads, until the node stops.
 pub fn start_coordinators(
     config: &Config,
     resources: &NodeResources,
     peers: Option<Peers>,
+    tiers: Arc<Tiers>,
     services: &Services,
     stopping: &CancellationToken,
-) -> (GroupCoordinators, Transactions) {
+) -> (GroupCoordinators, Transactions, Arc<Shares>) {
     let groups = GroupCoordinators::new(resources.raft.image());
     let transactions = Transactions::new(TransactionResources {
         node: resources.node,
@@ -31,7 +34,7 @@ pub fn start_coordinators(
         controller: resources.controller.clone(),
         partitions: resources.partitions.clone(),
         groups: groups.clone(),
-        peers,
+        peers: peers.clone(),
     });
     let host = Host {
         resources,
@@ -55,10 +58,28 @@ pub fn start_coordinators(
     let new_core = move || TransactionCore::new(settings);
     let settings = host.settings(Kind::TransactionCoordinator, TRANSACTIONS_TOPIC, new_core);
     transactions.start(settings, services);
-    (groups, transactions)
+
+    let shares = Shares::new(ShareResources {
+        node: resources.node,
+        images: resources.raft.image(),
+        defaults: resources.defaults.clone(),
+        controller: resources.controller.clone(),
+        partitions: resources.partitions.clone(),
+        tiers,
+        peers,
+        registry: resources.registry.clone(),
+        mailbox_capacity: resources.settings.mailbox_capacity,
+    });
+    let settings = host.settings(
+        Kind::ShareCoordinator,
+        SHARE_STATE_TOPIC,
+        StateCore::default,
+    );
+    shares.start(settings, services);
+    (groups, transactions, shares)
 }
 
-/// What the coordinators of both kinds share.
+/// What the coordinators of all kinds share.
 struct Host<'a> {
     resources: &'a NodeResources,
     transactions: &'a Transactions,

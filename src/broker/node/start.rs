@@ -483,10 +483,17 @@ impl Member {
     ) -> Result<ApiContext, NodeError> {
         let config = &self.config;
         let stopping = CancellationToken::new();
-        let (groups, transactions) =
-            start_coordinators(config, resources, self.peers(), &self.services, &stopping);
+        let (groups, transactions, shares) = start_coordinators(
+            config,
+            resources,
+            self.peers(),
+            tiers.clone(),
+            &self.services,
+            &stopping,
+        );
         if let Some(links) = &self.links {
             transactions.serve(&links.handlers);
+            shares.serve(&links.handlers);
         }
         let cluster = Arc::new(Cluster {
             node: config.node.id,
@@ -514,6 +521,8 @@ impl Member {
                 cluster: cluster.clone(),
                 groups,
                 transactions,
+                shares,
+                share_sessions: Arc::default(),
                 producer_ids: ProducerIds::default(),
                 stopping: stopping.clone(),
             },

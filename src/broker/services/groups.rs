@@ -127,6 +127,7 @@ async fn members_of(coordinators: &Coordinators, group: &ListedGroup) -> BTreeSe
         _ if group.state == "Empty" => return BTreeSet::new(),
         GroupProtocol::Classic => Request::Describe(group.group.clone()),
         GroupProtocol::Consumer => Request::DescribeConsumers(group.group.clone()),
+        GroupProtocol::Share => Request::DescribeShare(group.group.clone()),
     };
     match coordinators.groups.ask(&group.group.0, request).await {
         Ok(Answer::Described(Ok(it))) => it.members.into_iter().map(|it| it.member).collect(),

@@ -97,7 +97,9 @@ fn from_consumer_protocol(group: consumer_group_describe::DescribedGroup) -> Gro
     }
 }
 
-fn partitions(assignment: consumer_group_describe::Assignment) -> BTreeSet<TopicPartition> {
+pub(super) fn partitions(
+    assignment: consumer_group_describe::Assignment,
+) -> BTreeSet<TopicPartition> {
     let topics = assignment.topic_partitions.into_iter();
     let all = topics.flat_map(|topic| {
         let name: Arc<str> = topic.topic_name.into();

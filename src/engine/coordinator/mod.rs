@@ -7,7 +7,8 @@
 //! the write, and gets it back when the record is committed or can't be written.
 //!
 //! The runtime (`actors::coordinator`) appends records, waits for the commit, keeps the time and delivers the answers.
-//! There are two cores: consumer groups ([`super::group`]) and transactions ([`super::transaction`]).
+//! There are three cores: groups ([`super::group`]), transactions ([`super::transaction`]) and the state of share groups
+//! ([`super::share`]).
 
 mod location;
 

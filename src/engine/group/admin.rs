@@ -11,7 +11,6 @@ use super::{
     StoredMember,
 };
 use klamm_model::ErrorCode;
-use klamm_wire::consumer_protocol::CONSUMER;
 
 impl<T> GroupShard<T> {
     pub(super) fn list(&self) -> Vec<ListedGroup> {
@@ -31,9 +30,9 @@ impl<T> GroupShard<T> {
             .filter(|(id, _)| self.has_consumers(id));
         let consumer = consumer.map(|(id, group)| ListedGroup {
             group: id.clone(),
-            protocol: GroupProtocol::Consumer,
-            protocol_type: CONSUMER.into(),
-            state: group.state.state().name(),
+            protocol: group.protocol,
+            protocol_type: group.protocol.name().into(),
+            state: group.reported_state().name(),
         });
         classic.chain(consumer).collect()
     }

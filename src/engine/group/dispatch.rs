@@ -9,6 +9,7 @@ use super::join::check as check_join;
 use super::rebalance::Group;
 use super::settings::GROUPS_MAX;
 use super::shard::GroupShard;
+use super::GroupProtocol;
 use super::{Answer, DescribedConsumerGroup, GroupId, GroupRecord, GroupState, MemberId, Request};
 use klamm_model::{ErrorCode, Now, Refusal};
 
@@ -31,7 +32,10 @@ impl<T> GroupShard<T> {
         to: T,
     ) -> Option<(Request, T)> {
         let id = match &request {
-            Request::ConsumerHeartbeat(heartbeat) => &heartbeat.group,
+            Request::ConsumerHeartbeat(heartbeat) | Request::ShareHeartbeat(heartbeat) => {
+                &heartbeat.group
+            }
+            Request::ConfirmEmptyShare(group) => group,
             Request::Join(join) => &join.group,
             Request::Sync(sync) => &sync.group,
             Request::Heartbeat(heartbeat) => &heartbeat.group,
@@ -41,6 +45,11 @@ impl<T> GroupShard<T> {
         let id = id.clone();
         let begun = match &request {
             Request::ConsumerHeartbeat(heartbeat) => self.begin_consumers(now, heartbeat),
+            Request::ShareHeartbeat(heartbeat) => {
+                check_heartbeat(heartbeat, &self.context.settings.consumer)
+                    .and_then(|()| self.begin_share_group(&id))
+            }
+            Request::ConfirmEmptyShare(_) => self.begin_share_group(&id),
             _ if !self.consumers.contains_key(&id) => return Some((request, to)),
             Request::Join(join) => check_join(join, &self.context).map_err(Refusal::from),
             _ => Ok(()),
@@ -80,17 +89,24 @@ impl<T> GroupShard<T> {
             };
             return Err(Refusal::new(ErrorCode::GroupIdNotFound, message));
         }
-        if classic.is_none() && self.groups.len() + self.consumers.len() >= GROUPS_MAX {
-            let message = "the coordinator has reached its limit of groups";
-            return Err(Refusal::new(ErrorCode::GroupMaxSizeReached, message));
+        if classic.is_none() {
+            self.check_room_for_group()?;
         }
         let prelude = match classic {
             Some(classic) => upgrade(classic, settings, &self.context.image, now.wall)?,
             None => Vec::new(),
         };
-        let consumers = ConsumerGroup::new(id.clone(), prelude);
+        let consumers = ConsumerGroup::new(id.clone(), GroupProtocol::Consumer, prelude);
         self.consumers.insert(id.clone(), consumers);
         Ok(())
+    }
+
+    pub(super) fn check_room_for_group(&self) -> Result<(), Refusal> {
+        if self.groups.len() + self.consumers.len() < GROUPS_MAX {
+            return Ok(());
+        }
+        let message = "the coordinator has reached its limit of groups";
+        Err(Refusal::new(ErrorCode::GroupMaxSizeReached, message))
     }
 
     /// Handles the outcome of a consumer group's write: it is committed, or nothing of it was appended.
@@ -137,11 +153,15 @@ impl<T> GroupShard<T> {
     pub(super) fn describe_consumers(
         &self,
         id: &GroupId,
+        protocol: GroupProtocol,
     ) -> Result<DescribedConsumerGroup, ErrorCode> {
         if id.is_empty() {
             return Err(ErrorCode::InvalidGroupId);
         }
-        let consumers = self.consumers_of(id).ok_or(ErrorCode::GroupIdNotFound)?;
+        let consumers = self
+            .consumers_of(id)
+            .filter(|it| it.protocol == protocol)
+            .ok_or(ErrorCode::GroupIdNotFound)?;
         Ok(consumers.describe(&self.context.settings.consumer))
     }
 
@@ -151,10 +171,8 @@ impl<T> GroupShard<T> {
             return;
         };
         let tombstones = consumers.state.tombstones().into_iter();
-        let tombstones = tombstones.map(|record| GroupRecord::Consumer {
-            group: id.clone(),
-            record,
-        });
+        let tombstones =
+            tombstones.map(|record| GroupRecord::of(consumers.protocol, id.clone(), record));
         let is_empty = consumers.state.members().is_empty();
         let group = (self.groups.entry(id.clone())).or_insert_with(|| Group::new(id.clone()));
         let is_at_rest = consumers.is_at_rest() && !group.offsets.has_in_flight_transactional();

@@ -20,7 +20,13 @@ impl<T> GroupShard<T> {
         for (_, group) in classic.filter(|(id, _)| !consumers.contains_key(*id)) {
             group.expire(&mut self.context, settled);
         }
-        let ids: Vec<GroupId> = self.consumers.keys().cloned().collect();
+        // Share groups never expire.
+        let ids = Vec::from_iter(
+            self.consumers
+                .keys()
+                .filter(|id| !self.is_share_group(id))
+                .cloned(),
+        );
         for id in ids {
             self.expire_consumers(now, settled, &id);
             self.expire_unread(settled, &id);

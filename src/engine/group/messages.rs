@@ -28,6 +28,12 @@ pub enum Request {
     Leave(LeaveRequest),
     /// ConsumerGroupHeartbeat (KIP-848). Members also use it to join and leave.
     ConsumerHeartbeat(ConsumerHeartbeatRequest),
+    /// ShareGroupHeartbeat (KIP-932), as the heartbeat of a consumer that owns nothing. The answer always has the assignment.
+    ShareHeartbeat(ConsumerHeartbeatRequest),
+    /// Fails unless a share group has no members. Creates it if it doesn't exist.
+    ConfirmEmptyShare(GroupId),
+    /// ShareGroupDescribe, for one group.
+    DescribeShare(GroupId),
     /// OffsetCommit or TxnOffsetCommit.
     Commit(CommitRequest),
     /// OffsetFetch, for one group.
@@ -38,7 +44,7 @@ pub enum Request {
     Describe(GroupId),
     /// ConsumerGroupDescribe, for one group.
     DescribeConsumers(GroupId),
-    /// ListGroups: all groups of the coordinator, of both protocols.
+    /// ListGroups: all groups of the coordinator, of all protocols.
     List,
     /// DeleteGroups, for one group. Refused while the group has members.
     Delete(GroupId),
@@ -53,7 +59,9 @@ impl Request {
     pub(super) fn refused(&self, refusal: Refusal) -> Answer {
         let error = refusal.code;
         match self {
-            Request::ConsumerHeartbeat(_) => Answer::ConsumerHeartbeat(Err(refusal)),
+            Request::ConsumerHeartbeat(_) | Request::ShareHeartbeat(_) => {
+                Answer::ConsumerHeartbeat(Err(refusal))
+            }
             Request::Join(join) => Answer::Join(JoinAnswer::refused(error, join.member.clone())),
             Request::Sync(_) => Answer::Sync(SyncAnswer::refused(error)),
             Request::Leave(_) => Answer::Leave(LeaveAnswer::refused(error)),
@@ -66,7 +74,9 @@ impl Request {
         match self {
             Request::Join(join) => Some(&join.image),
             Request::Sync(sync) => Some(&sync.image),
-            Request::ConsumerHeartbeat(heartbeat) => Some(&heartbeat.image),
+            Request::ConsumerHeartbeat(heartbeat) | Request::ShareHeartbeat(heartbeat) => {
+                Some(&heartbeat.image)
+            }
             Request::Fetch(fetch) => Some(&fetch.image),
             _ => None,
         }
@@ -82,7 +92,7 @@ pub enum Answer {
     Sync(SyncAnswer),
     /// To Leave.
     Leave(LeaveAnswer),
-    /// To ConsumerHeartbeat.
+    /// To ConsumerHeartbeat and ShareHeartbeat.
     ConsumerHeartbeat(Result<ConsumerHeartbeatAnswer, Refusal>),
     /// To Commit.
     Commit(CommitAnswer),
@@ -92,7 +102,7 @@ pub enum Answer {
     Code(ErrorCode),
     /// To Describe.
     Described(Result<DescribedGroup, ErrorCode>),
-    /// To DescribeConsumers.
+    /// To DescribeConsumers and DescribeShare.
     ConsumersDescribed(Result<DescribedConsumerGroup, ErrorCode>),
     /// To List.
     Listed(Vec<ListedGroup>),
@@ -419,7 +429,7 @@ pub struct DescribedGroup {
 pub struct ListedGroup {
     /// The group's name.
     pub group: GroupId,
-    /// The classic or the consumer protocol.
+    /// The kind of group.
     pub protocol: super::GroupProtocol,
     /// `consumer` for every group of the consumer protocol. Empty for a group that only has offsets.
     pub protocol_type: Arc<str>,

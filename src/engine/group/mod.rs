@@ -1,13 +1,16 @@
 //! Group coordination: consumer groups share the partitions of topics and commit their offsets.
 //!
 //! This is the coordinator logic for one partition of `__consumer_offsets`. It implements [`Core`], so the common
-//! coordinator runtime runs it. It supports two protocols.
+//! coordinator runtime runs it. It supports three protocols.
 //!
 //! In the classic protocol, members join, one of them (the leader) computes the assignment, and the broker only relays
 //! the members' data. The broker therefore supports any protocol type: `consumer`, `connect` and others.
 //!
 //! In the consumer protocol (KIP-848), the broker computes the assignment, with the assignors in `assignor`. The code
 //! is in `consumer`. `dispatch` decides which protocol handles a request.
+//!
+//! A share group (KIP-932) is such a group with another assignor, and without revocation or offsets. `share` has the
+//! differences, and [`crate::share`] the states of its records.
 //!
 //! The states of a classic group:
 //!
@@ -48,6 +51,7 @@ mod records;
 mod restored;
 mod settings;
 mod shard;
+mod share;
 mod state;
 mod static_member;
 mod stored;

@@ -7,8 +7,10 @@ use std::sync::Arc;
 use bytes::BufMut;
 use uuid::Uuid;
 
+use super::consumer::share_records;
 use super::consumer::ConsumerRecord;
 use super::stored::{CommittedOffset, StoredGroup, StoredMember};
+use super::GroupProtocol;
 use super::{GroupId, MemberId};
 use crate::coordinator::Record;
 use klamm_model::{LeaderEpoch, Offset, Timestamp, TopicId};
@@ -54,6 +56,26 @@ pub enum GroupRecord {
         /// The record's kind and value.
         record: ConsumerRecord,
     },
+    /// The same for a share group (KIP-932), with other keys and fewer fields.
+    Share {
+        /// The group's name.
+        group: GroupId,
+        /// The record's kind and value.
+        record: ConsumerRecord,
+    },
+}
+
+impl GroupRecord {
+    pub(super) fn of(
+        protocol: GroupProtocol,
+        group: GroupId,
+        record: ConsumerRecord,
+    ) -> GroupRecord {
+        match protocol {
+            GroupProtocol::Share => GroupRecord::Share { group, record },
+            _ => GroupRecord::Consumer { group, record },
+        }
+    }
 }
 
 impl Record for GroupRecord {
@@ -76,6 +98,7 @@ impl Record for GroupRecord {
                 put_string(&mut out, group.as_str());
             }
             GroupRecord::Consumer { group, record } => return record.key(group.as_str()),
+            GroupRecord::Share { group, record } => return share_records::key(group, record),
         }
         out
     }
@@ -85,6 +108,7 @@ impl Record for GroupRecord {
             GroupRecord::Offset { offset, .. } => offset.as_ref().map(encode_offset),
             GroupRecord::Group { stored, .. } => stored.as_ref().map(encode_group),
             GroupRecord::Consumer { record, .. } => record.value(),
+            GroupRecord::Share { record, .. } => share_records::value(record),
         }
     }
 
@@ -101,6 +125,9 @@ impl Record for GroupRecord {
                 group: GroupId(key.string("group")?),
                 stored: value.map(decode_group).transpose()?,
             })),
+            kind if share_records::KEYS.contains(&kind) => {
+                share_records::decode(kind, &mut key, value).map(Some)
+            }
             kind => {
                 let read = ConsumerRecord::decode(kind, &mut key, value)?;
                 Ok(read.map(|(group, record)| GroupRecord::Consumer {

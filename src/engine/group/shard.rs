@@ -8,6 +8,7 @@ use super::consumer::{ConsumerGroup, ConsumerRecord, ConsumerState};
 use super::context::{write_error, Context, Timer};
 use super::rebalance::Group;
 use super::settings::METADATA_BYTES_MAX;
+use super::GroupProtocol;
 use super::{Answer, GroupId, GroupRecord, GroupSettings, JoinAnswer, MemberId, Request};
 use crate::coordinator::{Core, Effect};
 use crate::metadata::MetadataImage;
@@ -17,7 +18,7 @@ use klamm_model::{ErrorCode, Now, Outcome, SettledClock, Uptime};
 pub struct GroupShard<T> {
     /// The classic groups, and the offsets of all groups.
     pub(super) groups: BTreeMap<GroupId, Group<T>>,
-    /// The groups of the consumer protocol, including those whose creation isn't committed yet.
+    /// The consumer groups and share groups, including those whose creation isn't committed yet.
     pub(super) consumers: BTreeMap<GroupId, ConsumerGroup<T>>,
     /// The partitions with pending offsets, by producer id, from a transaction's first offset until its marker.
     pub(super) transactions: BTreeMap<i64, BTreeSet<(GroupId, Place)>>,
@@ -170,9 +171,12 @@ impl<T> GroupShard<T> {
         self.forget_if_vacant(&id);
     }
 
-    fn replay_consumers(&mut self, id: GroupId, record: &ConsumerRecord) {
-        let new = || ConsumerGroup::new(id.clone(), Vec::new());
-        let state = &mut self.consumers.entry(id.clone()).or_insert_with(new).state;
+    fn replay_consumers(&mut self, id: GroupId, protocol: GroupProtocol, record: &ConsumerRecord) {
+        let new = || ConsumerGroup::new(id.clone(), protocol, Vec::new());
+        let group = self.consumers.entry(id.clone()).or_insert_with(new);
+        // A deleted group of the other protocol may have had the name.
+        group.protocol = protocol;
+        let state = &mut group.state;
         let size = |state: &ConsumerState| match record {
             ConsumerRecord::Member(member, _) => {
                 let member = state.member(member.as_str());
@@ -190,6 +194,9 @@ impl<T> GroupShard<T> {
         if let Some(image) = request.image() {
             self.context.see(image);
         }
+        if let Some(answer) = self.refuse_for_share_group(&request) {
+            return self.context.answer(to, answer);
+        }
         let Some((request, to)) = self.for_consumers(now, request, to) else {
             return;
         };
@@ -202,11 +209,16 @@ impl<T> GroupShard<T> {
             Request::Heartbeat(request) => Answer::Code(self.heartbeat(now, &request)),
             Request::Leave(request) => Answer::Leave(self.leave(now, &request)),
             // `for_consumers` has already handled these.
-            Request::ConsumerHeartbeat(_) => Answer::Code(ErrorCode::UnknownServerError),
+            Request::ConsumerHeartbeat(_)
+            | Request::ShareHeartbeat(_)
+            | Request::ConfirmEmptyShare(_) => Answer::Code(ErrorCode::UnknownServerError),
             Request::Fetch(request) => self.fetch(&request),
             Request::Describe(group) => Answer::Described(self.describe_group(&group)),
             Request::DescribeConsumers(group) => {
-                Answer::ConsumersDescribed(self.describe_consumers(&group))
+                Answer::ConsumersDescribed(self.describe_consumers(&group, GroupProtocol::Consumer))
+            }
+            Request::DescribeShare(group) => {
+                Answer::ConsumersDescribed(self.describe_consumers(&group, GroupProtocol::Share))
             }
             Request::List => Answer::Listed(self.list()),
             Request::Topics => Answer::Topics(self.topics()),
@@ -238,7 +250,12 @@ impl<T: Send + Unpin + 'static> Core for GroupShard<T> {
                 self.group(&group).stored = stored;
                 self.forget_if_vacant(&group);
             }
-            GroupRecord::Consumer { group, record } => self.replay_consumers(group, &record),
+            GroupRecord::Consumer { group, record } => {
+                self.replay_consumers(group, GroupProtocol::Consumer, &record)
+            }
+            GroupRecord::Share { group, record } => {
+                self.replay_consumers(group, GroupProtocol::Share, &record)
+            }
         }
     }
 

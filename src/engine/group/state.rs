@@ -60,6 +60,8 @@ pub enum GroupProtocol {
     Classic,
     /// The coordinator computes the assignment (KIP-848).
     Consumer,
+    /// Members share their partitions, and acquire single records (KIP-932).
+    Share,
 }
 
 impl GroupProtocol {
@@ -68,6 +70,7 @@ impl GroupProtocol {
         match self {
             GroupProtocol::Classic => "classic",
             GroupProtocol::Consumer => "consumer",
+            GroupProtocol::Share => "share",
         }
     }
 }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use super::share_config::check_delay;
 use super::sweep::{of_topic, Sweep, CHANGES_PER_PROPOSAL_MAX};
 use super::tier_configs::check_tiering;
 use super::topic_config::check_altered;
@@ -93,6 +94,8 @@ fn set_configs(
     limits: &MetadataLimits,
 ) -> Result<Vec<MetadataCommand>, Refusal> {
     check_altered(&topic.configs, &configs, limits)?;
+    check_delay(&configs, defaults)?;
+
     check_tiering(image, &topic.configs, &configs, defaults)?;
     if let Some(internal) = image.compacted_topic(topic.name.as_str()) {
         let inherited = defaults.for_topic(&topic.name, topic.id);

@@ -2,6 +2,7 @@
 
 use std::sync::LazyLock;
 
+use super::share_catalogue;
 use super::valid_value::{ConfigKind, Valid};
 use super::{ConfigKey, Refusal, TOPIC_CONFIG_KEYS};
 use klamm_model::ErrorCode;
@@ -22,7 +23,7 @@ pub static BROKER_CONFIG_KEYS: LazyLock<Vec<ConfigKey>> = LazyLock::new(|| {
         .chain(NEW_TOPIC_KEYS)
         .chain(CLEANER_KEYS)
         .cloned();
-    let mut keys = Vec::from_iter(own.chain(of_topics));
+    let mut keys = Vec::from_iter(own.chain(of_topics).chain(share_catalogue::broker_keys()));
     keys.sort_by_key(|key| key.name);
     keys
 });

@@ -7,6 +7,7 @@ use super::alter_configs::{
 };
 use super::broker_catalogue::{BALANCE_MODE, CORDONED_LOG_DIRS, DEFAULT_REPLICATION_FACTOR};
 use super::config_catalogue::MIN_INSYNC_REPLICAS;
+use super::share_catalogue::is_queue_config;
 use super::sweep::Sweep;
 use super::topic_config::{check_lags, check_message_bytes, check_one};
 use super::{
@@ -146,7 +147,9 @@ fn check(
     check_one(name, value, ConfigKey::find_of_broker, limits)?;
     match broker {
         None if name == CORDONED_LOG_DIRS => only_for("a single broker"),
-        Some(_) if CLUSTER_WIDE.contains(&name) => only_for("all brokers together"),
+        Some(_) if CLUSTER_WIDE.contains(&name) || is_queue_config(name) => {
+            only_for("all brokers together")
+        }
         _ if name == "message.max.bytes" => check_message_bytes(name, value, limits),
         _ => Ok(()),
     }
@@ -210,7 +213,7 @@ impl MetadataImage {
         own.into_iter().chain(all)
     }
 
-    fn dynamic_value(&self, broker: Option<BrokerId>, name: &str) -> Option<&str> {
+    pub(super) fn dynamic_value(&self, broker: Option<BrokerId>, name: &str) -> Option<&str> {
         self.broker_config_layers(broker).find_map(|(configs, _)| {
             let value = configs.get(name)?;
             ConfigKey::find_of_broker(name).ok()?.check(value).ok()?;

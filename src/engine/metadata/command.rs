@@ -33,6 +33,7 @@
 //! | 13 | `SetGroupConfigs`; broker configs for the cleaner and for the defaults of topics |
 //! | 14 | logs are compared before a replica from outside the ISR is elected; the broker config `default.replication.factor` |
 //! | 15 | `Remote`; tiered topics |
+//! | 16 | the topic `__share_group_state`, and with it share groups; the configs of queues |
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -44,6 +45,7 @@ use super::internal_topics::InternalTopic;
 use super::mirror_configs::is_mirror_config;
 use super::remote::RemoteCommand;
 use super::schema_configs::is_schema_config;
+use super::share_catalogue::is_queue_config;
 use super::tier_configs::needs_tiering;
 use super::voters::Voters;
 use super::{BrokerEpoch, BrokerList, BrokerState, Endpoint, Outage};
@@ -54,7 +56,7 @@ use klamm_model::{
 };
 
 /// The latest metadata version that this build supports.
-pub const METADATA_VERSION: u16 = 15;
+pub const METADATA_VERSION: u16 = 16;
 /// The first version in which brokers are fenced and partitions have epochs.
 pub(super) const VERSION_OF_FENCING: u16 = 2;
 const VERSION_OF_READMISSION: u16 = 3;
@@ -82,6 +84,8 @@ pub(super) const VERSION_OF_DYNAMIC_DEFAULTS: u16 = 13;
 pub const VERSION_OF_RECOVERY: u16 = 14;
 /// The first version with a bucket.
 pub const VERSION_OF_TIERING: u16 = 15;
+/// The first version with share groups. Earlier builds would give their names to other groups.
+pub const VERSION_OF_QUEUES: u16 = 16;
 
 /// One change of the metadata, as decided by the controller.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -302,6 +306,12 @@ impl MetadataCommand {
             | MetadataCommand::ChangePartitions { .. } => VERSION_OF_FENCING,
             MetadataCommand::ReadmitVoter { .. } => VERSION_OF_READMISSION,
             MetadataCommand::UnregisterBroker { .. } => VERSION_OF_UNREGISTRATION,
+            MetadataCommand::SetBrokerConfigs { set, .. }
+            | MetadataCommand::SetGroupConfigs { set, .. }
+                if set.keys().any(|name| is_queue_config(name)) =>
+            {
+                VERSION_OF_QUEUES
+            }
             MetadataCommand::SetBrokerConfigs { set, .. } => version_of_broker_configs(set),
             MetadataCommand::SetGroupConfigs { .. } => VERSION_OF_DYNAMIC_DEFAULTS,
             MetadataCommand::SetCredential { .. }
@@ -345,7 +355,9 @@ fn version_of_configs(configs: &BTreeMap<String, String>) -> u16 {
 
 /// The metadata version that a node must support to apply this topic config.
 fn version_of_config(name: &str, value: &str) -> u16 {
-    if needs_tiering(name, value) {
+    if is_queue_config(name) {
+        VERSION_OF_QUEUES
+    } else if needs_tiering(name, value) {
         VERSION_OF_TIERING
     } else if is_mirror_config(name) {
         VERSION_OF_MIRRORS

@@ -4,7 +4,7 @@
 //! effect in Klamm are stored and described like the others. [`ConfigKey::has_effect`] tells them apart.
 
 use super::valid_value::{list_items, ConfigKind, Valid};
-use super::{schema_configs, Refusal};
+use super::{schema_configs, share_catalogue, Refusal};
 use klamm_model::{ErrorCode, MIRROR_CUT_OVER_CONFIG, MIRROR_SOURCE_CONFIG};
 
 /// One config of a topic, broker or group.
@@ -115,6 +115,14 @@ pub static TOPIC_CONFIG_KEYS: &[ConfigKey] = &[
         valid: Valid::AtLeast(0),
     },
     ConfigKey {
+        name: share_catalogue::TAKES_DEAD_LETTERS,
+        kind: ConfigKind::Boolean,
+        default: "false",
+        broker_synonym: "",
+        doc: "Whether share groups may write their dead letters to the topic.",
+        valid: Valid::TrueOrFalse,
+    },
+    ConfigKey {
         name: "file.delete.delay.ms",
         kind: ConfigKind::Long,
         default: "60000",
@@ -152,6 +160,14 @@ pub static TOPIC_CONFIG_KEYS: &[ConfigKey] = &[
         default: "4096",
         broker_synonym: "log.index.interval.bytes",
         doc: "The number of bytes in the log between two entries of the offset index.",
+        valid: Valid::AtLeast(0),
+    },
+    ConfigKey {
+        name: share_catalogue::DELAY_MAX,
+        kind: ConfigKind::Long,
+        default: "0",
+        broker_synonym: "",
+        doc: "The longest delay that a record's header may ask share groups for; 0 ignores those headers.",
         valid: Valid::AtLeast(0),
     },
     ConfigKey {

@@ -1,9 +1,12 @@
 //! The configs of single groups (KIP-848). As in Kafka, they can be set before their group exists, and outlast it.
 
+use std::sync::LazyLock;
+
 use serde::{Deserialize, Serialize};
 
 use super::alter_configs::{altered, difference, ConfigChange, Configs};
 use super::change::Decided;
+use super::share_catalogue as share;
 use super::topic_config::check_one;
 use super::valid_value::{ConfigKind, Valid};
 use super::{
@@ -13,7 +16,8 @@ use super::{
 use klamm_model::ErrorCode;
 
 /// All configs of a group, by name.
-pub static GROUP_CONFIG_KEYS: [&ConfigKey; 2] = [&HEARTBEAT_INTERVAL, &SESSION_TIMEOUT];
+pub static GROUP_CONFIG_KEYS: LazyLock<Vec<&ConfigKey>> =
+    LazyLock::new(|| [&[&HEARTBEAT_INTERVAL, &SESSION_TIMEOUT], share::GROUP_KEYS].concat());
 
 static HEARTBEAT_INTERVAL: ConfigKey = ConfigKey {
     name: "consumer.heartbeat.interval.ms",
@@ -80,10 +84,19 @@ fn alter_one(
     for (name, value) in &mut set {
         check_one(name, value, ConfigKey::find_of_group, limits)?;
         check_range(name, value, limits)?;
-        *value = ConfigKind::Int.written_again(value);
+        *value = ConfigKey::find_of_group(name)?.kind.written_again(value);
+        if name == share::DEAD_LETTER_TOPIC.name && !value.is_empty() {
+            image.check_dead_letter_topic(value, defaults)?;
+        }
     }
     if !configs.is_empty() {
-        check_heartbeat_fits(&configs, defaults)?;
+        check_heartbeat_fits(&configs, defaults, &SESSION_TIMEOUT, &HEARTBEAT_INTERVAL)?;
+        check_heartbeat_fits(
+            &configs,
+            defaults,
+            &share::SESSION_TIMEOUT,
+            &share::HEARTBEAT_INTERVAL,
+        )?;
     }
     let group = group.clone();
     Ok(vec![MetadataCommand::SetGroupConfigs {
@@ -111,20 +124,26 @@ fn check_room(image: &MetadataImage, group: &str, limits: &MetadataLimits) -> Re
 fn check_range(name: &str, value: &str, limits: &MetadataLimits) -> Result<(), Refusal> {
     let mut key = ConfigKey::find_of_group(name)?.clone();
     let (min, max) = (limits.group_session_ms_min, limits.group_session_ms_max);
-    key.valid = match key == SESSION_TIMEOUT {
-        true => Valid::Between(min.into(), max.into()),
-        false => Valid::AtLeast(HEARTBEAT_MS_MIN),
-    };
+    if key == SESSION_TIMEOUT {
+        key.valid = Valid::Between(min.into(), max.into());
+    } else if key == HEARTBEAT_INTERVAL {
+        key.valid = Valid::AtLeast(HEARTBEAT_MS_MIN);
+    }
     key.check(value)
 }
 
-fn check_heartbeat_fits(configs: &Configs, defaults: &BrokerDefaults) -> Result<(), Refusal> {
+fn check_heartbeat_fits(
+    configs: &Configs,
+    defaults: &BrokerDefaults,
+    session: &ConfigKey,
+    heartbeat: &ConfigKey,
+) -> Result<(), Refusal> {
     let ms = |key| defaults.inherited(key, configs).trim().parse().unwrap_or(0);
-    let (session_ms, heartbeat_ms): (i32, i32) = (ms(&SESSION_TIMEOUT), ms(&HEARTBEAT_INTERVAL));
+    let (session_ms, heartbeat_ms): (i32, i32) = (ms(session), ms(heartbeat));
     if session_ms / 2 >= heartbeat_ms {
         return Ok(());
     }
-    let (session, heartbeat) = (SESSION_TIMEOUT.name, HEARTBEAT_INTERVAL.name);
+    let (session, heartbeat) = (session.name, heartbeat.name);
     let message =
         format!("{session} ({session_ms}) must be at least twice {heartbeat} ({heartbeat_ms})");
     Err(Refusal::new(ErrorCode::InvalidConfig, message))
@@ -133,7 +152,10 @@ fn check_heartbeat_fits(configs: &Configs, defaults: &BrokerDefaults) -> Result<
 impl ConfigKey {
     /// Finds a group's config by name.
     pub fn find_of_group(name: &str) -> Result<&'static ConfigKey, Refusal> {
-        let found = GROUP_CONFIG_KEYS.into_iter().find(|key| key.name == name);
+        let found = GROUP_CONFIG_KEYS
+            .iter()
+            .copied()
+            .find(|key| key.name == name);
         found.ok_or_else(|| {
             let message = format!("Unknown group config name: {name}");
             Refusal::new(ErrorCode::InvalidConfig, message)
@@ -161,7 +183,7 @@ impl MetadataImage {
     ) -> Vec<ConfigEntry> {
         let set = self.group_configs(group);
         let describe = |key| defaults.describe_inherited(key, set, ConfigOrigin::Group);
-        GROUP_CONFIG_KEYS.map(describe).into()
+        GROUP_CONFIG_KEYS.iter().copied().map(describe).collect()
     }
 
     /// The group's own `consumer.session.timeout.ms`.

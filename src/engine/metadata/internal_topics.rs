@@ -6,10 +6,11 @@
 use uuid::{Builder, Version};
 
 use super::create_topics::NewTopic;
+use super::VERSION_OF_QUEUES;
 use super::{MetadataImage, VERSION_OF_CONNECT, VERSION_OF_TRANSACTIONS};
 use klamm_model::{
     TopicId, AUDIT_TOPIC, CONNECT_OFFSETS_TOPIC, CONNECT_TOPIC, OFFSETS_TOPIC, SCHEMAS_TOPIC,
-    TRANSACTIONS_TOPIC,
+    SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC,
 };
 use ConfigValue::{Derived, Fixed};
 
@@ -60,6 +61,22 @@ pub static INTERNAL_TOPICS: &[InternalTopic] = &[
             ("min.insync.replicas", Derived(|node, replicas| node.transactions_min_in_sync.min(replicas).into())),
             ("unclean.leader.election.enable", Fixed("false")),
             ("compression.type", Fixed("uncompressed")),
+        ],
+    },
+    InternalTopic {
+        name: SHARE_STATE_TOPIC,
+        protection: Protection::Coordinators,
+        loss: "the progress of all share groups, so their members skip records or get them again",
+        metadata_version: Some(VERSION_OF_QUEUES),
+        partitions: Partitions::Configured(|node| node.offsets_partitions),
+        replication_factor: |node| node.offsets_replication_factor,
+        // Every acknowledgement adds to it, and deliveries wait while a coordinator loads it.
+        configs: &[
+            ("cleanup.policy", Fixed("compact")),
+            ("segment.bytes", Fixed("8388608")),
+            ("delete.retention.ms", Fixed("3600000")),
+            ("max.message.bytes", Fixed("1048588")),
+            ("unclean.leader.election.enable", Fixed("false")),
         ],
     },
     InternalTopic {

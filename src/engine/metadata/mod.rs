@@ -64,6 +64,8 @@ mod replay;
 mod replay_access;
 pub mod restore;
 mod schema_configs;
+mod share_catalogue;
+mod share_config;
 mod sweep;
 pub mod throttles;
 mod tier_configs;
@@ -82,8 +84,8 @@ pub use broker_defaults::BrokerDefaults;
 pub use broker_list::BrokerList;
 pub use command::{
     MetadataCommand, PartitionChange, METADATA_VERSION, VERSION_OF_ACCESS, VERSION_OF_CONNECT,
-    VERSION_OF_QUOTAS, VERSION_OF_RECOVERY, VERSION_OF_TIERING, VERSION_OF_TRANSACTIONS,
-    VERSION_OF_VOTER_CHANGES,
+    VERSION_OF_QUEUES, VERSION_OF_QUOTAS, VERSION_OF_RECOVERY, VERSION_OF_TIERING,
+    VERSION_OF_TRANSACTIONS, VERSION_OF_VOTER_CHANGES,
 };
 pub use config_catalogue::{ConfigKey, TOPIC_CONFIG_KEYS};
 pub use config_entry::{ConfigEntry, ConfigOrigin, ConfigSynonym};
@@ -94,6 +96,7 @@ pub use narration::narrate;
 pub use partition::{Outage, Partition};
 pub use partition_list::PartitionList;
 pub use proposal::{Proposal, ProposalId, Replayed, SessionId};
+pub use share_config::{OffsetReset, ShareConfig};
 pub use sweep::CHANGES_PER_PROPOSAL_MAX;
 pub use tier_configs::TierConfig;
 pub use topic_config::{CleanupPolicy, Compression, TimestampType, TopicConfig};

@@ -2,6 +2,7 @@
 
 use super::alter_configs::Configs;
 use super::change::Decided;
+use super::share_config::check_delay;
 use super::{
     BrokerDefaults, MetadataCommand, MetadataImage, Refusal, TopicConfig, VERSION_OF_TIERING,
 };
@@ -76,6 +77,7 @@ pub(super) fn check_new_topic(
 ) -> Decided {
     if let Some(MetadataCommand::CreateTopic { configs, .. }) = commands.first() {
         check_tiering(image, &Configs::new(), configs, defaults)?;
+        check_delay(configs, defaults)?;
     }
     Ok(commands)
 }

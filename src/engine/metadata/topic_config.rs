@@ -8,6 +8,8 @@ use super::config_catalogue::{
 };
 use super::mirror_configs::{is_mirror_config, mirror_source};
 use super::schema_configs::{is_schema_config, schema_rules};
+use super::share_catalogue::is_queue_config;
+use super::share_config::delay_ms_max;
 use super::throttles::ThrottledReplicas;
 use super::valid_value::{invalid, list_items};
 use super::{
@@ -84,6 +86,8 @@ pub struct TopicConfig {
     pub cleanup_policy: CleanupPolicy,
     /// `compression.type`, and the level of its codec.
     pub compression: Compression,
+    /// `klamm.delay.max.ms`, if the topic allows delays.
+    pub delay_ms_max: Option<i64>,
     /// `delete.retention.ms`: how long compaction keeps tombstones.
     pub delete_retention_ms: i64,
     /// `flush.messages` and `flush.ms`.
@@ -178,6 +182,7 @@ impl TopicConfig {
             // A tiered topic isn't compacted, even if that becomes the brokers' default.
             cleanup_policy: tier.map_or(policy, |_| CleanupPolicy::Delete),
             compression,
+            delay_ms_max: delay_ms_max(set),
             delete_retention_ms: long("delete.retention.ms"),
             flush: FlushLimits {
                 messages: long("flush.messages"),
@@ -245,13 +250,14 @@ impl TopicConfig {
         value.trim().eq_ignore_ascii_case("true")
     }
 
-    /// Every config with its value and source, by name. Those that Apache Kafka doesn't have are listed only if they are
+    /// Every config with its value and source, by name. Those that Kafka 4.3 doesn't have are listed only if they are
     /// set, so that tools can copy the list to such a cluster.
     pub fn describe<'a>(
         set: &'a BTreeMap<String, String>,
         defaults: &'a BrokerDefaults,
     ) -> impl Iterator<Item = ConfigEntry> + 'a {
-        let is_of_kafka = |name| !is_schema_config(name) && !is_mirror_config(name);
+        let is_of_kafka =
+            |name| !is_schema_config(name) && !is_mirror_config(name) && !is_queue_config(name);
         let is_listed = move |key: &&ConfigKey| is_of_kafka(key.name) || set.contains_key(key.name);
         let listed = TOPIC_CONFIG_KEYS.iter().filter(is_listed);
         listed.map(|key| defaults.describe_inherited(key, set, ConfigOrigin::Topic))

@@ -2,6 +2,7 @@
 
 use super::schema_configs::{parse_strategy, parse_validation};
 use super::throttles::ThrottledReplicas;
+use super::OffsetReset;
 
 /// The type of a config value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,6 +43,7 @@ pub(super) enum Valid {
     Replicas,
     SchemaValidation,
     SubjectNameStrategy,
+    OffsetReset,
 }
 
 impl ConfigKind {
@@ -92,6 +94,9 @@ impl Valid {
             }
             Valid::Words(words) => word_error(trimmed, words),
             Valid::TrueOrFalse => boolean_error(trimmed),
+            Valid::OffsetReset => OffsetReset::parse(value)
+                .is_none()
+                .then(|| "Value must be earliest, latest, or like by_duration:PT1H".into()),
             Valid::Replicas => replicas_error(name, value),
             Valid::SchemaValidation => parse_validation(value).err().map(str::to_owned),
             Valid::SubjectNameStrategy => parse_strategy(value).err().map(str::to_owned),

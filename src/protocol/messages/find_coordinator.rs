@@ -24,7 +24,7 @@ pub struct Request {
     #[serde(skip)]
     #[kafka("0-3")]
     pub key: String,
-    /// 0: groups; 1: transactional IDs; 2: partitions of share groups. Share groups aren't supported.
+    /// 0: groups; 1: transactional IDs; 2 is refused, since only Kafka's brokers use it.
     #[kafka("1+")]
     pub key_type: i8,
     /// The groups' IDs.

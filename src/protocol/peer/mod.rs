@@ -157,6 +157,12 @@ impl Kind {
     pub const ACK: Kind = Kind(17);
     /// The next bytes of a connection on [`Lane::Client`]. One-way.
     pub const CLIENT_BYTES: Kind = Kind(18);
+    /// A request to a share coordinator. On the data lane.
+    pub const SHARE_STATE: Kind = Kind(19);
+    /// Asks a leader for the offsets and the locks of share-partitions. On the data lane.
+    pub const INSPECT_SHARES: Kind = Kind(20);
+    /// Dead letters for a partition that a node leads. On the data lane.
+    pub const DEAD_LETTERS: Kind = Kind(21);
 }
 
 impl fmt::Display for Kind {
@@ -179,6 +185,9 @@ impl fmt::Display for Kind {
             Kind::PUSH => f.write_str("push"),
             Kind::ACK => f.write_str("ack"),
             Kind::CLIENT_BYTES => f.write_str("client bytes"),
+            Kind::SHARE_STATE => f.write_str("share state"),
+            Kind::INSPECT_SHARES => f.write_str("inspect shares"),
+            Kind::DEAD_LETTERS => f.write_str("dead letters"),
             Kind(other) => write!(f, "kind {other}"),
         }
     }

@@ -12,6 +12,7 @@ mod builder;
 pub mod checksum;
 mod compression;
 mod copy;
+mod delay;
 mod filter;
 mod iter;
 mod legacy;

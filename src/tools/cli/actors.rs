@@ -18,7 +18,8 @@ type Handled = HashMap<(String, String), u64>;
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// Only actors of this kind: connection, http_connection, peer_connection, peer_link, partition_leader,
-    /// partition_follower, group_coordinator, transaction_coordinator, controller, guardian, service, connector,
+    /// partition_follower, group_coordinator, transaction_coordinator, share_coordinator, share_partition,
+    /// controller, guardian, service, connector,
     /// connector_task
     #[arg(long)]
     kind: Option<String>,

@@ -26,6 +26,7 @@ mod man;
 mod mirror;
 mod perf;
 mod produce;
+mod queue;
 mod quota;
 mod reassign;
 mod role;
@@ -80,6 +81,9 @@ enum Command {
     /// List, describe, reset and delete consumer groups
     #[command(subcommand)]
     Group(group::Command),
+    /// Work through a topic as a queue of jobs, show its progress, and retry dead letters
+    #[command(subcommand)]
+    Queue(queue::Command),
     /// List, describe and abort transactions, and find hanging ones
     #[command(subcommand)]
     Txn(txn::Command),
@@ -152,6 +156,7 @@ fn run(command: Command) -> Result<(), CliError> {
         Command::Consume(args) => block_on(consume::run(args)),
         Command::Sql(args) => sql::run(args),
         Command::Group(command) => block_on(group::run(command)),
+        Command::Queue(command) => block_on(queue::run(command)),
         Command::Txn(command) => block_on(txn::run(command)),
         Command::Schema(command) => block_on(schema::run(command)),
         Command::Connect(command) => block_on(connect::run(command)),

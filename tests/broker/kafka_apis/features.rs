@@ -74,7 +74,7 @@ fn features_can_only_be_set_to_their_current_levels() {
             "Local controller 1 only supports versions 30",
         ),
         (
-            ("share.version", 1, UPGRADE),
+            ("streams.version", 1, UPGRADE),
             "Local controller 1 does not support this feature.",
         ),
         (

@@ -6,7 +6,7 @@
 
 import sys
 
-from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, ShareConsumer, TopicPartition
 
 
 def tell(error, message):
@@ -45,6 +45,18 @@ def consume(bootstrap, topic, group, count):
     consumer.subscribe([topic])
     for _ in range(int(count)):
         print(consumer.poll().value().decode())
+    consumer.close()
+
+
+def share(bootstrap, topic, group, count):
+    consumer = ShareConsumer({"bootstrap.servers": bootstrap, "group.id": group})
+    consumer.subscribe([topic])
+    left = int(count)
+    while left > 0:
+        for message in consumer.poll(1):
+            print(message.value().decode())
+            left -= 1
+    consumer.commit_sync()
     consumer.close()
 
 
@@ -95,5 +107,5 @@ def transact(bootstrap, name):
     consumer.close()
 
 
-commands = {"send": send, "follow": follow, "consume": consume, "transact": transact}
+commands = {"send": send, "follow": follow, "consume": consume, "share": share, "transact": transact}
 commands[sys.argv[1]](*sys.argv[2:])

@@ -55,3 +55,23 @@ func franzConsume(ctx context.Context, bootstrap, topic, group string, count int
 	}
 	return client.CommitUncommittedOffsets(ctx)
 }
+
+func franzShare(ctx context.Context, bootstrap, topic, group string, count int, each func([]byte)) error {
+	client, err := franzClient(kgo.SeedBrokers(bootstrap), kgo.ConsumeTopics(topic), kgo.ShareGroup(group))
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	for count > 0 {
+		fetches := client.PollFetches(ctx)
+		if err := fetches.Err(); err != nil {
+			return err
+		}
+		fetches.EachRecord(func(record *kgo.Record) {
+			each(record.Value)
+			record.Ack(kgo.AckAccept)
+			count--
+		})
+	}
+	return client.FlushAcks(ctx)
+}

@@ -47,6 +47,7 @@ var libraries = map[string]library{
 	"sarama":   {saramaProduce, saramaConsume, saramaSend, saramaFollow, saramaTransact},
 
 	"confluent-kafka-go": {consume: confluentConsume},
+	"franz-go-share":     {consume: franzShare},
 }
 
 // sent says what became of a line.

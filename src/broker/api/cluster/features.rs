@@ -1,5 +1,5 @@
 //! The cluster's features and their levels (KIP-584), by which Kafka's clients and tools know what a cluster supports.
-//! A feature that isn't listed is disabled, such as `share.version`.
+//! A feature that isn't listed is disabled, such as `streams.version`.
 
 use std::ops::RangeInclusive;
 
@@ -10,7 +10,7 @@ use klamm_model::BrokerId;
 const RELEASE_LEVEL: i16 = 30;
 
 /// Kafka's features that are always enabled. Each has only one level.
-const KAFKA_FEATURES: [(&str, i16); 5] = [
+const KAFKA_FEATURES: [(&str, i16); 6] = [
     // Replicas outside of the ISR that can become leader without loss (KIP-966).
     ("eligible.leader.replicas.version", 1),
     // The consumer group protocol (KIP-848).
@@ -18,6 +18,8 @@ const KAFKA_FEATURES: [(&str, i16); 5] = [
     // Voters can be added and removed (KIP-853).
     ("kraft.version", 1),
     ("metadata.version", RELEASE_LEVEL),
+    // Share groups (KIP-932).
+    ("share.version", 1),
     // Each transaction has its own epoch, and the broker adds partitions to it (KIP-890).
     ("transaction.version", 2),
 ];

@@ -7,6 +7,7 @@ use crate::{change_valid, invalid, Cluster, Session};
 use klamm_engine::metadata::alter_configs::ConfigChange;
 use klamm_engine::metadata::change::{Change, Decided, Intent};
 use klamm_engine::metadata::group_configs::{GroupConfigChanges, GROUP_CONFIG_KEYS};
+use klamm_model::queue::DEAD_LETTER_TOPIC_CONFIG;
 use klamm_model::{BrokerId, ErrorCode, Operation, Refusal, Resource};
 use klamm_protocol::describe_configs::{RESOURCE_BROKER, RESOURCE_TOPIC};
 use klamm_protocol::list_config_resources::{
@@ -68,7 +69,12 @@ pub async fn change<C: Configs>(
                 Outcome::Broker
             }
             RESOURCE_GROUP => {
-                groups.push(configs.and_then(|configs| group_changes(name, configs)));
+                let changes = configs.and_then(|configs| group_changes(name, configs));
+                groups.push(
+                    changes.and_then(|it| {
+                        require_for_dead_letters(cluster, session, &it).map(|()| it)
+                    }),
+                );
                 Outcome::Group
             }
             _ => Outcome::Known(configs.and_then(|configs| {
@@ -141,8 +147,35 @@ fn group_changes(group: &str, configs: impl Configs) -> Result<GroupConfigChange
     }
     Ok(GroupConfigChanges {
         group: group.to_owned(),
-        changes: configs.into_changes(&GROUP_CONFIG_KEYS.map(|key| key.name)),
+        changes: configs.into_changes(&Vec::from_iter(
+            GROUP_CONFIG_KEYS.iter().map(|key| key.name),
+        )),
     })
+}
+
+/// The brokers write dead letters with their own rights, so whoever chooses the topic needs those.
+fn require_for_dead_letters(
+    cluster: &Cluster,
+    session: &Session,
+    group: &GroupConfigChanges,
+) -> Result<(), Refusal> {
+    let topic = match group
+        .changes
+        .iter()
+        .find(|(name, _)| name == DEAD_LETTER_TOPIC_CONFIG)
+    {
+        Some((_, ConfigChange::Set(topic))) if !topic.trim().is_empty() => topic.trim(),
+        _ => return Ok(()),
+    };
+    session.require(Operation::Write, Resource::topic(topic))?;
+    match cluster.image().topic_by_name(topic) {
+        Some(_) => Ok(()),
+        None => session.guard.require_unless(
+            Operation::Create,
+            Operation::Create,
+            Resource::topic(topic),
+        ),
+    }
 }
 
 /// Parses a broker's id. `None` stands for all brokers.

@@ -14,9 +14,31 @@ use klamm_protocol::consumer_group_describe::{
 };
 
 pub async fn answer(coordinators: &Coordinators, request: Request, session: &Session) -> Response {
+    describe_all(
+        coordinators,
+        request,
+        session,
+        group::Request::DescribeConsumers,
+    )
+    .await
+}
+
+/// `ask` makes the coordinator's request, for consumer groups or for share groups.
+pub async fn describe_all(
+    coordinators: &Coordinators,
+    request: Request,
+    session: &Session,
+    ask: fn(group::GroupId) -> group::Request,
+) -> Response {
     let mut groups = Vec::with_capacity(request.group_ids.len());
     for group_id in request.group_ids {
-        let described = describe(coordinators, session, &group_id).await;
+        let described = describe(
+            coordinators,
+            session,
+            &group_id,
+            ask(group_id.as_str().into()),
+        )
+        .await;
         let mut described = described.unwrap_or_else(|refusal| DescribedGroup {
             error_code: refusal.code,
             error_message: explained(refusal, &group_id),
@@ -39,9 +61,10 @@ async fn describe(
     coordinators: &Coordinators,
     session: &Session,
     group_id: &str,
+    ask: group::Request,
 ) -> Result<DescribedGroup, Refusal> {
     session.require(Operation::Describe, Resource::group(group_id))?;
-    let ask = group::Request::DescribeConsumers(group_id.into());
+
     let answer = coordinators.groups.ask(group_id, ask).await?;
     let Answer::ConsumersDescribed(described) = answer else {
         return Err(ErrorCode::UnknownServerError.into());

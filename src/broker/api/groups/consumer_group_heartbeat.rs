@@ -80,7 +80,7 @@ fn response(answer: ConsumerHeartbeatAnswer) -> Response {
     }
 }
 
-fn by_topic(partitions: &Partitions) -> Vec<TopicPartitions> {
+pub fn by_topic(partitions: &Partitions) -> Vec<TopicPartitions> {
     let topics = partitions.by_topic();
     let topics = topics.map(|(topic_id, numbers)| TopicPartitions {
         topic_id,

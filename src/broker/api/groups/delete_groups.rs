@@ -6,6 +6,7 @@ use std::collections::HashSet;
 use futures_util::future::join_all;
 
 use super::audited_deletion::begin_deletion;
+use crate::queues;
 use crate::{Coordinators, Session};
 use klamm_engine::group::{self, Answer};
 use klamm_model::{ErrorCode, Operation, Resource};
@@ -36,11 +37,25 @@ async fn delete(coordinators: &Coordinators, session: &Session, group: &str) -> 
         Ok(audited) => audited,
         Err(code) => return code,
     };
-    let delete = group::Request::Delete(group.into());
-    let code = match coordinators.groups.ask_to_write(group, delete).await {
-        Ok(Answer::Code(code)) | Err(code) => code,
-        Ok(_) => ErrorCode::UnknownServerError,
+    let code = match queues::delete_state(coordinators, &group.into(), None).await {
+        // A member that has joined since has begun a new group.
+        Ok(()) => match delete_records(coordinators, group).await {
+            ErrorCode::NonEmptyGroup => ErrorCode::None,
+            code => code,
+        },
+        Err(ErrorCode::GroupIdNotFound | ErrorCode::InvalidGroupId) => {
+            delete_records(coordinators, group).await
+        }
+        Err(code) => code,
     };
     audited.finish(code);
     code
+}
+
+async fn delete_records(coordinators: &Coordinators, group: &str) -> ErrorCode {
+    let delete = group::Request::Delete(group.into());
+    match coordinators.groups.ask_to_write(group, delete).await {
+        Ok(Answer::Code(code)) | Err(code) => code,
+        Ok(_) => ErrorCode::UnknownServerError,
+    }
 }

@@ -61,7 +61,7 @@ async fn topic_of(context: &ApiContext, key_type: i8) -> Result<&'static str, Re
     let topic = match key_type {
         KEY_GROUP => OFFSETS_TOPIC,
         KEY_TRANSACTION => TRANSACTIONS_TOPIC,
-        KEY_SHARE => return Err(invalid("share groups aren't supported")),
+        KEY_SHARE => return Err(invalid("only nodes reach share coordinators")),
         _ => return Err(invalid("unknown coordinator type")),
     };
     context.ensure_internal_topic(topic).await?;

@@ -74,7 +74,8 @@ impl ResponseBudget {
             | Request::ListConfigResources(_)
             | Request::ListGroups(_)
             | Request::ListLags(_)
-            | Request::ListTransactions(_) => LISTING_BYTES,
+            | Request::ListTransactions(_)
+            | Request::ShareGroupDescribe(_) => LISTING_BYTES,
             _ => 0,
         };
         if bytes <= UNLEASED_BYTES {

@@ -6,7 +6,7 @@
 //! | `groups` | `kafka_consumergroup_*` | danielqsj/kafka_exporter |
 //! | `broker` | `kafka_server_*`, `kafka_controller_*`, `kafka_cluster_*`, `kafka_log_*` | Kafka's JMX metrics, as Strimzi exports them |
 //! | `threads` | `kafka_network_*` | the same |
-//! | `node`, `audit`, `remote` | `klamm_*` | Klamm |
+//! | `node`, `audit`, `queues`, `remote` | `klamm_*` | Klamm |
 //!
 //! Exporters describe the whole cluster from outside. Here each node reports the partitions that it leads and the groups
 //! that it coordinates, and the active controller those that have no leader. So a sum over all nodes counts each once.
@@ -16,6 +16,7 @@ mod broker;
 mod groups;
 mod integrity;
 mod node;
+mod queues;
 mod remote;
 mod selection;
 mod series;
@@ -115,6 +116,7 @@ impl Metrics {
             all.extend(broker::of_partitions(&context.replicas, &selection));
         }
         all.extend(groups::series(groups, self.detail));
+        all.extend(queues::series(context.coordinators.shares.counts()));
         all.extend(broker::traffic(&context.replicas));
         all.extend(broker::totals(&context.replicas));
         all.extend(integrity::series(context.replicas.integrity.totals()));

@@ -2,6 +2,7 @@
 //! always gets the same assignment. Each partition goes to one member that subscribes to its topic, if there is one.
 
 mod range;
+pub mod shared;
 #[cfg(test)]
 mod tests;
 mod uniform;

@@ -5,9 +5,18 @@ use super::group::ConsumerGroup;
 use super::messages::{DescribedConsumer, DescribedConsumerGroup};
 use super::target::assignor_of;
 use super::{ConsumerMember, ConsumerSettings, ConsumerState, Partitions};
+use crate::group::{ConsumerGroupState, GroupProtocol};
 use klamm_model::ErrorCode;
 
 impl<T> ConsumerGroup<T> {
+    /// A share group has no rebalances that its members would wait for.
+    pub fn reported_state(&self) -> ConsumerGroupState {
+        match self.protocol {
+            GroupProtocol::Share if !self.state.members().is_empty() => ConsumerGroupState::Stable,
+            _ => self.state.state(),
+        }
+    }
+
     pub fn describe(&self, settings: &ConsumerSettings) -> DescribedConsumerGroup {
         let state = &self.state;
         let members = state
@@ -20,10 +29,13 @@ impl<T> ConsumerGroup<T> {
                 target: Partitions::clone(&state.target(id.as_str())),
             });
         DescribedConsumerGroup {
-            state: state.state(),
+            state: self.reported_state(),
             epoch: state.epoch(),
             target_epoch: state.target_epoch(),
-            assignor: assignor_of(state, settings).name(),
+            assignor: match self.protocol {
+                GroupProtocol::Share => "simple",
+                _ => assignor_of(state, settings).name(),
+            },
             members: members.collect(),
         }
     }

@@ -10,6 +10,7 @@ use super::settings::{RECORDS_OF_A_WRITE_MAX, WEIGHT_OF_A_WRITE_MAX};
 use super::stored::ConsumerRecord;
 use super::viewer::Viewers;
 use super::{ConsumerSettings, ConsumerState};
+use crate::group::GroupProtocol;
 use crate::metadata::MetadataImage;
 use klamm_model::Timestamp;
 
@@ -44,6 +45,7 @@ impl Moment<'_> {
 
 pub(in super::super) struct Draft {
     group: GroupId,
+    pub protocol: GroupProtocol,
     state: ConsumerState,
     records: Vec<GroupRecord>,
     weight: usize,
@@ -63,9 +65,10 @@ impl Savepoint {
 }
 
 impl Draft {
-    pub fn new(group: GroupId, state: ConsumerState) -> Draft {
+    pub fn new(group: GroupId, protocol: GroupProtocol, state: ConsumerState) -> Draft {
         Draft {
             group,
+            protocol,
             state,
             records: Vec::new(),
             weight: 0,
@@ -84,10 +87,8 @@ impl Draft {
     pub fn record(&mut self, record: ConsumerRecord) {
         self.state.replay(&record);
         self.weight += record.weight();
-        self.records.push(GroupRecord::Consumer {
-            group: self.group.clone(),
-            record,
-        });
+        self.records
+            .push(GroupRecord::of(self.protocol, self.group.clone(), record));
     }
 
     pub fn record_all(&mut self, records: impl IntoIterator<Item = ConsumerRecord>) {

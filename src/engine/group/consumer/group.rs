@@ -18,6 +18,7 @@ use super::stored::MemberState;
 use super::target::retarget;
 use super::viewer::Viewers;
 use super::{classic_members, heartbeat, membership, ConsumerState, Viewer};
+use crate::group::GroupProtocol;
 use crate::metadata::MetadataImage;
 use klamm_model::{ErrorCode, Now, Uptime};
 
@@ -42,6 +43,7 @@ struct Deadline {
 }
 
 /// A request or a missed deadline that waits to be processed.
+#[allow(clippy::large_enum_variant, reason = "nearly all are requests")]
 enum Work<T> {
     Request(Request, T),
     TimedOut(MemberId, Wait),
@@ -50,6 +52,8 @@ enum Work<T> {
 /// `T` identifies the client to answer.
 pub(in super::super) struct ConsumerGroup<T> {
     id: GroupId,
+    /// That of consumer groups or of share groups.
+    pub protocol: GroupProtocol,
     /// The committed state.
     pub state: ConsumerState,
     /// The state once the write in flight is committed. `None` if no write is in flight.
@@ -86,9 +90,14 @@ pub(super) enum Outcome {
 }
 
 impl<T> ConsumerGroup<T> {
-    pub fn new(id: GroupId, prelude: Vec<GroupRecord>) -> ConsumerGroup<T> {
+    pub fn new(
+        id: GroupId,
+        protocol: GroupProtocol,
+        prelude: Vec<GroupRecord>,
+    ) -> ConsumerGroup<T> {
         ConsumerGroup {
             id,
+            protocol,
             state: ConsumerState::default(),
             next: None,
             prelude,
@@ -112,7 +121,7 @@ impl<T> ConsumerGroup<T> {
 
     /// Records that the group is empty from now on. Needed if its records don't say since when it has been empty.
     pub fn begin_rest(&mut self, context: &mut Context<T>, now: Now) {
-        let mut draft = Draft::new(self.id.clone(), self.state.clone());
+        let mut draft = Draft::new(self.id.clone(), self.protocol, self.state.clone());
         let image = context.image.clone();
         let moment = self.moment(context, now, &draft, &image);
         retarget(&mut draft, moment);
@@ -229,7 +238,7 @@ impl<T> ConsumerGroup<T> {
         if self.next.is_some() {
             return;
         }
-        let mut draft = Draft::new(self.id.clone(), self.state.clone());
+        let mut draft = Draft::new(self.id.clone(), self.protocol, self.state.clone());
         let mut answers = Vec::new();
         while !draft.is_full() {
             let Some(work) = self.waiting.pop_front() else {
@@ -280,7 +289,10 @@ impl<T> ConsumerGroup<T> {
         let moment = self.moment(context, now, draft, &image);
         let is_empty = draft.state().members().is_empty();
         let outcome = match request {
-            Request::ConsumerHeartbeat(request) => heartbeat::heartbeat(draft, moment, request),
+            Request::ConsumerHeartbeat(request) | Request::ShareHeartbeat(request) => {
+                heartbeat::heartbeat(draft, moment, request)
+            }
+            Request::ConfirmEmptyShare(_) => membership::confirm_empty(draft, moment),
             Request::Join(_) if is_empty => {
                 downgrade(draft, moment, draft.state().epoch());
                 Outcome::Elsewhere
@@ -340,7 +352,7 @@ impl<T> ConsumerGroup<T> {
         context
             .settings
             .consumer
-            .timing(self.id.as_str(), &context.image)
+            .timing(self.id.as_str(), self.protocol, &context.image)
     }
 
     fn moment<'a>(
@@ -432,7 +444,9 @@ fn unwritten(answer: Answer, error: ErrorCode) -> Answer {
 /// Whether this request also checks the group against the cluster metadata. A request to leave doesn't, for example.
 fn compares_metadata(request: &Request) -> bool {
     match request {
-        Request::ConsumerHeartbeat(heartbeat) => heartbeat.epoch >= JOIN_EPOCH,
+        Request::ConsumerHeartbeat(heartbeat) | Request::ShareHeartbeat(heartbeat) => {
+            heartbeat.epoch >= JOIN_EPOCH
+        }
         Request::Join(_) => true,
         _ => false,
     }

@@ -15,7 +15,9 @@ use super::reconcile::{reconcile, Owned, Target};
 use super::stored::{ConsumerRecord, GroupEpoch, MemberMetadata, MemberState, STATIC_LEAVE_EPOCH};
 use super::subscription::{compile, is_resolved, metadata_hash, resolve};
 use super::target::retarget;
+use super::CurrentAssignment;
 use super::{ConsumerMember, ConsumerSettings};
+use crate::group::GroupProtocol;
 use klamm_model::{ErrorCode, Refusal};
 
 pub(super) type HeartbeatResult = Result<ConsumerHeartbeatAnswer, Refusal>;
@@ -63,7 +65,10 @@ fn stay(
     let after = draft.state().member(id.as_str()).cloned();
     let after = after.unwrap_or_default();
     let has_changed = before.current.assigned != after.current.assigned;
-    let sends_assignment = request.epoch == JOIN_EPOCH || is_full(request) || has_changed;
+    let sends_assignment = request.epoch == JOIN_EPOCH
+        || is_full(request)
+        || has_changed
+        || draft.protocol == GroupProtocol::Share;
     Ok(ConsumerHeartbeatAnswer {
         member: id.clone(),
         epoch: after.current.epoch,
@@ -279,7 +284,16 @@ pub(super) fn advance(draft: &mut Draft, moment: Moment<'_>, id: &MemberId, owne
         epoch: state.target_epoch(),
         partitions: &partitions,
     };
-    let next = reconcile(current, target, owned, |t, p| state.is_free(t, p, id));
+    let next = match draft.protocol {
+        GroupProtocol::Share if current.epoch == target.epoch => return,
+        GroupProtocol::Share => CurrentAssignment {
+            epoch: target.epoch,
+            previous_epoch: current.epoch,
+            assigned: target.partitions.clone(),
+            ..CurrentAssignment::default()
+        },
+        _ => reconcile(current, target, owned, |t, p| state.is_free(t, p, id)),
+    };
     if next != *current {
         draft.record(ConsumerRecord::Current(id.clone(), Some(next)));
     }

@@ -2,6 +2,7 @@
 
 use super::super::MemberId;
 use super::draft::{Draft, Moment};
+use super::group::Outcome;
 use super::heartbeat::{begin_epoch, HeartbeatResult};
 use super::messages::{ConsumerHeartbeatAnswer, ConsumerHeartbeatRequest, JOIN_EPOCH};
 use super::state::member_tombstones;
@@ -9,6 +10,7 @@ use super::stored::{ConsumerRecord, CurrentAssignment, STATIC_LEAVE_EPOCH};
 use super::subscription::resolve;
 use super::target::retarget;
 use super::{ConsumerMember, Partitions};
+use crate::group::Answer;
 use klamm_model::{ErrorCode, Refusal};
 
 /// Checks that the client is a member or may become one. A restarted static member replaces its previous member id.
@@ -184,4 +186,14 @@ pub(super) fn remove(draft: &mut Draft, moment: Moment<'_>, ids: &[MemberId]) {
     if draft.state().members().is_empty() {
         retarget(draft, moment);
     }
+}
+
+/// Begins an epoch if the group has no members. Its record proves that this is still the coordinator.
+pub(super) fn confirm_empty(draft: &mut Draft, moment: Moment<'_>) -> Outcome {
+    if !draft.state().members().is_empty() {
+        return Outcome::Refused(Answer::Code(ErrorCode::NonEmptyGroup));
+    }
+    begin_epoch(draft, moment);
+    retarget(draft, moment);
+    Outcome::Decided(Answer::Code(ErrorCode::None), Vec::new())
 }

@@ -22,6 +22,7 @@
 //! | `target.rs` | the target assignment |
 //! | `reconcile.rs` | a member's next step towards its target |
 //! | `state.rs`, `stored.rs`, `records.rs` | a group's state, and its records in Kafka's formats |
+//! | `share_records.rs` | the formats of those records in a share group |
 //! | `draft.rs`, `group.rs` | how decisions are made one after another, and written |
 //! | `classic_members.rs`, `migration.rs` | members of the classic protocol, and groups that change their protocol |
 //!
@@ -40,6 +41,7 @@ mod partitions;
 mod reconcile;
 mod records;
 mod settings;
+pub(super) mod share_records;
 mod state;
 mod stored;
 mod subscription;

@@ -35,6 +35,11 @@ impl Partitions {
         self.0.iter().map(|(topic, numbers)| (*topic, numbers))
     }
 
+    /// The partition numbers of one topic.
+    pub fn of_topic(&self, topic: TopicId) -> BTreeSet<i32> {
+        self.0.get(&topic).cloned().unwrap_or_default()
+    }
+
     /// All partitions, ordered by topic and number.
     pub fn iter(&self) -> impl Iterator<Item = (TopicId, i32)> + '_ {
         let topics = self.0.iter();

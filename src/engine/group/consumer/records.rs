@@ -32,7 +32,7 @@ const CURRENT_KEY: i16 = 8;
 const REGEX_KEY: i16 = 16;
 
 /// The version of all values.
-const VALUE_VERSION: i16 = 0;
+pub(super) const VALUE_VERSION: i16 = 0;
 
 /// Tags of fields that were added to their structs in later versions.
 const METADATA_HASH_TAG: u32 = 0;
@@ -104,7 +104,7 @@ impl ConsumerRecord {
     }
 }
 
-fn decode_value<V>(
+pub(super) fn decode_value<V>(
     value: Option<&[u8]>,
     decode: impl FnOnce(&mut Reader<'_>) -> Result<V, String>,
 ) -> Result<Option<V>, String> {
@@ -209,7 +209,7 @@ fn put_target_epoch(out: &mut Vec<u8>, target: &TargetEpoch) {
     put_tagged(out, &[(ASSIGNMENT_TIMESTAMP_TAG, timestamp)]);
 }
 
-fn target_epoch(value: &mut Reader<'_>) -> Result<TargetEpoch, String> {
+pub(super) fn target_epoch(value: &mut Reader<'_>) -> Result<TargetEpoch, String> {
     let epoch = value.i32("assignment_epoch")?;
     let ms = read_tag(value, ASSIGNMENT_TIMESTAMP_TAG, |it| {
         it.i64("assignment_timestamp")
@@ -218,7 +218,7 @@ fn target_epoch(value: &mut Reader<'_>) -> Result<TargetEpoch, String> {
     Ok(TargetEpoch { epoch, timestamp })
 }
 
-fn target(value: &mut Reader<'_>) -> Result<Partitions, String> {
+pub(super) fn target(value: &mut Reader<'_>) -> Result<Partitions, String> {
     let target = read_partitions(value, "topic_partitions")?;
     value.tagged(|_, _| Ok(()))?;
     Ok(target)

@@ -1,6 +1,7 @@
 //! Configuration and fixed limits for consumer groups.
 
 use super::super::assignor::Assignor;
+use crate::group::GroupProtocol;
 use crate::metadata::MetadataImage;
 
 pub use klamm_model::MigrationPolicy;
@@ -50,13 +51,23 @@ pub(in super::super) struct Timing {
 
 impl ConsumerSettings {
     /// The group's own configs, or else these settings.
-    pub(super) fn timing(&self, group: &str, image: &MetadataImage) -> Timing {
-        let session_ms = image
-            .session_timeout_ms(group)
-            .unwrap_or(self.session_timeout_ms);
-        let heartbeat_ms = image
-            .heartbeat_interval_ms(group)
-            .unwrap_or(self.heartbeat_interval_ms);
+    pub(super) fn timing(
+        &self,
+        group: &str,
+        protocol: GroupProtocol,
+        image: &MetadataImage,
+    ) -> Timing {
+        let (session_ms, heartbeat_ms) = match protocol {
+            GroupProtocol::Share => image.share_timing_ms(group),
+            _ => (
+                image
+                    .session_timeout_ms(group)
+                    .unwrap_or(self.session_timeout_ms),
+                image
+                    .heartbeat_interval_ms(group)
+                    .unwrap_or(self.heartbeat_interval_ms),
+            ),
+        };
         Timing {
             session_timeout_ms: session_ms,
             // The group's configs were checked against a config file that may differ from this one.

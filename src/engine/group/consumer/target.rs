@@ -9,6 +9,8 @@ use super::draft::{Draft, Moment};
 use super::stored::{ConsumerRecord, TargetEpoch};
 use super::subscription::racks_of;
 use super::{ConsumerSettings, ConsumerState, Partitions};
+use crate::group::assignor::shared;
+use crate::group::GroupProtocol;
 use crate::metadata::Topic;
 use klamm_model::TopicId;
 
@@ -27,8 +29,11 @@ pub(super) fn assignor_of(state: &ConsumerState, settings: &ConsumerSettings) ->
 
 /// Computes the target assignment for the current group epoch.
 pub(super) fn retarget(draft: &mut Draft, moment: Moment<'_>) {
-    let assignor = assignor_of(draft.state(), moment.settings);
-    let targets = assignor.assign(&spec(draft.state(), moment));
+    let spec = spec(draft.state(), moment);
+    let targets = match draft.protocol {
+        GroupProtocol::Share => shared::assign(&spec),
+        _ => assignor_of(draft.state(), moment.settings).assign(&spec),
+    };
     for (id, target) in targets {
         let before = draft.state().targets().get(&id);
         if before.is_none_or(|before| **before != target) {

@@ -17,7 +17,7 @@ fn oracle_key(api: ApiKey) -> OracleKey {
 }
 
 /// The version that the oracle uses for a request. It was made from Kafka 4.1. Some later versions have the
-/// layout of an earlier one; the others are tested field by field below.
+/// layout of an earlier one; the others are tested field by field below, or with Java's share consumer and tools.
 fn request_version_of_oracle(api: ApiKey, version: i16) -> Option<i16> {
     match (api, version) {
         (ApiKey::Fetch, 18) => Some(17),
@@ -25,7 +25,8 @@ fn request_version_of_oracle(api: ApiKey, version: i16) -> Option<i16> {
         (ApiKey::DescribeLogDirs, 5) => Some(4),
         (ApiKey::OffsetCommit | ApiKey::OffsetFetch, 10)
         | (ApiKey::AddRaftVoter, 1)
-        | (ApiKey::WriteTxnMarkers, 2) => None,
+        | (ApiKey::WriteTxnMarkers | ApiKey::ShareFetch | ApiKey::ShareAcknowledge, 2) => None,
+        (ApiKey::DescribeShareGroupOffsets, 1) => Some(0),
         _ => Some(version),
     }
 }
@@ -37,7 +38,10 @@ fn response_version_of_oracle(api: ApiKey, version: i16) -> Option<i16> {
         (ApiKey::ListOffsets, 11) => Some(10),
         (ApiKey::AddRaftVoter, 1) => Some(0),
         (ApiKey::WriteTxnMarkers, 2) => Some(1),
-        (ApiKey::DescribeLogDirs, 5) => None,
+        (ApiKey::ShareFetch, 2) => Some(1),
+        (ApiKey::DescribeLogDirs, 5)
+        | (ApiKey::ShareAcknowledge, 2)
+        | (ApiKey::DescribeShareGroupOffsets, 1) => None,
         _ => Some(version),
     }
 }

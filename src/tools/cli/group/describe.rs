@@ -117,6 +117,14 @@ pub async fn run(args: Args) -> Result<(), CliError> {
 
 async fn no_such_group(admin: &Admin, typed: &str) -> CliError {
     let groups = admin.list_groups().await.unwrap_or_default();
+    if groups
+        .iter()
+        .any(|it| it.group_id == typed && it.group_type == "share")
+    {
+        return CliError::failed(format!(
+            "{typed} is a share group: see `klamm queue describe`"
+        ));
+    }
     CliError::failed(
         match closest(typed, groups.iter().map(|it| &*it.group_id)) {
             Some(meant) => format!("there is no group {typed}; did you mean {meant}?"),

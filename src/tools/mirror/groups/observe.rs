@@ -24,7 +24,10 @@ pub async fn observe(
     let selected = at_source.values().filter(|it| selection.has(&it.group_id));
     for group in selected.clone().filter(|it| is_share_group(it)) {
         let name = &group.group_id;
-        report.note(format_args!("group {name}"), "Klamm has no share groups");
+        report.note(
+            format_args!("group {name}"),
+            "the progress of share groups isn't copied",
+        );
     }
     let mut names = BTreeSet::from_iter(selected.map(|it| &it.group_id));
     // These may be copies of groups that the source has deleted.

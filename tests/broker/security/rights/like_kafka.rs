@@ -75,6 +75,7 @@ listener.name.sasl_plaintext.scram-sha-256.sasl.jaas.config=org.apache.kafka.com
 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:ANONYMOUS
 offsets.topic.num.partitions=1
+share.coordinator.state.topic.num.partitions=1
 transaction.state.log.num.partitions=1
 END
 echo "# The answers of Apache Kafka $kafka_version. See like_kafka.rs." >"$1/heading"

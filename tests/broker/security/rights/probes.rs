@@ -3,6 +3,7 @@
 mod activity;
 mod cluster;
 mod groups;
+mod queues;
 mod records;
 mod topics;
 mod transactions;
@@ -54,6 +55,14 @@ probes! {
     DeleteGroups => groups::delete_groups,
     ConsumerGroupHeartbeat => groups::consumer_group_heartbeat,
     ConsumerGroupDescribe => groups::consumer_group_describe,
+
+    ShareGroupHeartbeat => queues::share_group_heartbeat,
+    ShareGroupDescribe => queues::share_group_describe,
+    ShareFetch => queues::share_fetch,
+    ShareAcknowledge => queues::share_acknowledge,
+    DescribeShareGroupOffsets => queues::describe_share_group_offsets,
+    AlterShareGroupOffsets => queues::alter_share_group_offsets,
+    DeleteShareGroupOffsets => queues::delete_share_group_offsets,
     InitProducerId => transactions::init_producer_id,
     AddPartitionsToTxn => transactions::add_partitions_to_txn,
     AddOffsetsToTxn => transactions::add_offsets_to_txn,

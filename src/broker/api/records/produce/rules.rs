@@ -23,6 +23,8 @@ pub(super) struct BatchRules {
     compression: Option<Compression>,
     /// With the topic's name. `None` if the topic accepts any record.
     schemas: Option<(Arc<str>, SchemaRules)>,
+    /// `None` if the topic ignores the headers for delays.
+    delay_ms_max: Option<i64>,
 }
 
 /// How far a batch is checked.
@@ -40,6 +42,7 @@ impl BatchRules {
         let schemas = topic.schema_rules;
         BatchRules {
             limits: limits(replicas, topic, now),
+            delay_ms_max: topic.delay_ms_max,
             compression: compression(topic.compression),
             schemas: (!schemas.is_empty()).then(|| (name.into(), schemas)),
         }
@@ -56,11 +59,30 @@ impl BatchRules {
             };
             self.compression.is_none_or(|to| codec == Ok(to.codec))
                 && self.schemas.as_ref().is_none_or(has_schemas)
+                && (self.delay_ms_max.is_none()
+                    || (codec == Ok(Codec::None) && self.check_delays(batch).is_ok()))
         };
         match batch {
             Checked::Valid(batch) if is_accepted(&batch) => Stage::Accepted(batch),
             batch => Stage::Pending(batch),
         }
+    }
+
+    fn check_delays(&self, batch: &Batch) -> Result<(), RecordError> {
+        let Some(max_ms) = self.delay_ms_max else {
+            return Ok(());
+        };
+        let now = Timestamp::now();
+        for (index, record) in batch
+            .records(self.limits.held_bytes_max)?
+            .iter()
+            .enumerate()
+        {
+            record?
+                .due(now, max_ms)
+                .map_err(|reason| RecordError::Invalid(format!("record {index}: {reason}")))?;
+        }
+        Ok(())
     }
 
     /// Does all remaining checks, and compresses the batch as the topic stores it. This may take long.
@@ -73,6 +95,7 @@ impl BatchRules {
             Checked::Valid(batch) => batch,
             Checked::Unread(unread) => unread.check()?,
         };
+        self.check_delays(&batch)?;
         if let Some((topic, rules)) = &self.schemas {
             let records = batch.records(self.limits.held_bytes_max)?;
             match validator.validate(topic, *rules, &records) {

@@ -22,6 +22,7 @@ fn a_mirror_has_no_retention_until_its_cut_over() {
 fn without_settings_kafkas_defaults_hold() {
     let config = TopicConfig::resolve(&BTreeMap::new(), &BrokerDefaults::default());
     let expected = TopicConfig {
+        delay_ms_max: None,
         tier: None,
         cleanup_policy: CleanupPolicy::Delete,
         compression: Compression::Producer,
@@ -163,9 +164,11 @@ fn a_topics_own_setting_counts_before_the_brokers_and_that_before_the_default() 
     let described: BTreeMap<_, _> = TopicConfig::describe(&settings, &defaults)
         .map(|entry| (entry.key.name, entry))
         .collect();
-    let of_kafka = TOPIC_CONFIG_KEYS
-        .iter()
-        .filter(|key| !key.name.starts_with("confluent.") && !key.name.starts_with("klamm."));
+    let of_kafka = TOPIC_CONFIG_KEYS.iter().filter(|key| {
+        !["confluent.", "errors.", "klamm."]
+            .iter()
+            .any(|it| key.name.starts_with(it))
+    });
     assert_eq!(described.len(), of_kafka.count());
     let retention = &described["retention.ms"];
     assert_eq!(

@@ -48,6 +48,7 @@ export function treeOf(node) {
     kindFolder('Links to other nodes', 'peer_link', 'peer_connection'),
     kindFolder('Group coordinators', 'group_coordinator'),
     kindFolder('Transaction coordinators', 'transaction_coordinator'),
+    kindFolder('Queues', 'share_coordinator', 'share_partition'),
     folder('Connectors', connectors, beyondLimit('connector', 'connector_task')),
     kindFolder('Services', 'service'),
   ].filter((it) => it.actor || it.children.length > 0);

@@ -1,0 +1,280 @@
+//! A fetch that waits at all its share-partitions. Whichever has records puts them in, so a new record wakes only one fetch.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::{Arc, Mutex, Weak};
+use std::time::Duration;
+
+use actix::Message;
+use bytes::Bytes;
+use tokio::sync::Notify;
+use tokio::time::timeout;
+
+use super::reading::Cache;
+use klamm_engine::share::{Acquired, Holder, SharePartition, Wanted};
+use klamm_model::{lock, Now, Offset, PartitionId, Refusal, Timestamp};
+use klamm_record::{filter, Batch, BatchHeader, Codec, Filtered, Retention};
+
+/// How long a fetch that asks not to wait still waits for its partitions to load and read.
+const LOOK_TIME_MAX: Duration = Duration::from_secs(1);
+
+/// A fetch's limits, and what it has got.
+pub struct Demand {
+    holder: Holder,
+    state: Mutex<State>,
+    changed: Notify,
+}
+
+struct State {
+    wanted: Wanted,
+    bytes_left: usize,
+    results: Vec<(PartitionId, Result<Delivered, Refusal>)>,
+    /// The number of partitions that may yet find records without waiting for any.
+    looking: usize,
+    /// Whether a partition has delivered records, or its actor has ended.
+    is_ready: bool,
+    is_closed: bool,
+}
+
+/// The records that a fetch has acquired from one partition.
+pub struct Delivered {
+    /// In the order of their offsets.
+    pub acquired: Vec<Acquired>,
+    /// The batches that have them.
+    pub batches: Bytes,
+}
+
+/// Whether a session has fetched from a partition before.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Familiarity {
+    /// Then the group may have been reset since the actor has loaded its state.
+    New,
+    /// It has.
+    Known,
+}
+
+impl Demand {
+    /// The first batch may exceed `bytes_max`.
+    pub fn new(holder: Holder, wanted: Wanted, bytes_max: usize) -> Arc<Demand> {
+        let state = State {
+            wanted,
+            bytes_left: bytes_max,
+            results: Vec::new(),
+            looking: 0,
+            is_ready: false,
+            is_closed: false,
+        };
+        Arc::new(Demand {
+            holder,
+            state: state.into(),
+            changed: Notify::new(),
+        })
+    }
+
+    /// Waits for records. Errors don't end the wait, so that clients don't spin.
+    pub async fn wait(&self, max: Duration) {
+        let is_over = |state: &State| state.is_ready || (max.is_zero() && state.looking == 0);
+        let over = async {
+            while !is_over(&lock(&self.state)) {
+                self.changed.notified().await;
+            }
+        };
+        _ = timeout(if max.is_zero() { LOOK_TIME_MAX } else { max }, over).await;
+    }
+
+    /// Takes the results. No more records are acquired.
+    pub fn close(&self) -> Vec<(PartitionId, Result<Delivered, Refusal>)> {
+        let mut state = lock(&self.state);
+        state.is_closed = true;
+        std::mem::take(&mut state.results)
+    }
+}
+
+/// A demand at one of its share-partitions. Unless it has failed, dropping it ends the fetch's wait.
+#[derive(Message)]
+#[rtype(result = "()")]
+pub(super) struct Order {
+    /// Gone if the connection has ended.
+    demand: Weak<Demand>,
+    partition: PartitionId,
+    pub familiarity: Familiarity,
+    /// It gets no records before the actor has done this many writes.
+    pub write_needed: u64,
+    is_looking: bool,
+}
+
+/// The result of an attempt to fill an order.
+pub(super) enum Filling {
+    /// It needs nothing more from here.
+    Done,
+    /// The batch with this offset must be read first. The fetch wants this many more records.
+    NeedsBatch(Offset, usize),
+    /// No record is ready.
+    Nothing,
+}
+
+impl Order {
+    pub fn new(demand: &Arc<Demand>, partition: PartitionId, familiarity: Familiarity) -> Order {
+        lock(&demand.state).looking += 1;
+        Order {
+            demand: Arc::downgrade(demand),
+            partition,
+            familiarity,
+            write_needed: 0,
+            is_looking: true,
+        }
+    }
+
+    pub fn is_open(&self) -> bool {
+        self.demand
+            .upgrade()
+            .is_some_and(|it| !lock(&it.state).is_closed)
+    }
+
+    pub fn is_of(&self, holder: &Holder) -> bool {
+        self.demand.upgrade().is_some_and(|it| it.holder == *holder)
+    }
+
+    /// The partition has nothing for now.
+    pub fn stop_looking(&mut self) {
+        if std::mem::take(&mut self.is_looking) {
+            self.update(|state| state.looking -= 1);
+        }
+    }
+
+    pub fn fail(mut self, refusal: &Refusal) {
+        self.update(|state| state.results.push((self.partition, Err(refusal.clone()))));
+        self.stop_looking();
+        self.demand = Weak::new();
+    }
+
+    /// Acquires as many of the records in the cache as the fetch has room for.
+    pub fn fill(&self, core: &mut SharePartition, cache: &Cache, now: Now) -> Filling {
+        let Some(demand) = self.demand.upgrade() else {
+            return Filling::Done;
+        };
+        let state = &mut *lock(&demand.state);
+        let (mut acquired, mut batches) = (Vec::new(), BTreeMap::new());
+        let filling = loop {
+            if state.is_closed || state.wanted.acquired >= state.wanted.records_max {
+                break Filling::Done;
+            }
+            let Some(offset) = core
+                .next_to_deliver(now, &state.wanted)
+                .filter(|_| core.has_free_locks())
+            else {
+                break Filling::Nothing;
+            };
+            let Some((header, chunk, range)) = cache.find(offset) else {
+                break Filling::NeedsBatch(
+                    offset,
+                    (state.wanted.records_max - state.wanted.acquired) as usize,
+                );
+            };
+            if header.record_count == 0 {
+                core.discard_next(header.next_offset() - offset);
+                continue;
+            }
+            let size = if batches.contains_key(&header.base_offset) {
+                0
+            } else {
+                range.len()
+            };
+            if size > state.bytes_left && state.wanted.acquired > 0 {
+                break Filling::Done;
+            }
+            let Some(records) = core.acquire(now, &demand.holder, &mut state.wanted) else {
+                break Filling::Done;
+            };
+            state.bytes_left = state.bytes_left.saturating_sub(size);
+            batches.insert(header.base_offset, (header, chunk, range));
+            acquired.push(records);
+        };
+        if acquired.is_empty() {
+            return filling;
+        }
+        state.results.push((
+            self.partition,
+            Ok(Delivered::new(acquired, batches.into_values())),
+        ));
+        Filling::Done
+    }
+
+    fn update(&self, change: impl FnOnce(&mut State)) {
+        if let Some(demand) = self.demand.upgrade() {
+            change(&mut lock(&demand.state));
+            demand.changed.notify_one();
+        }
+    }
+}
+
+impl Drop for Order {
+    fn drop(&mut self) {
+        self.update(|state| state.is_ready = true);
+    }
+}
+
+impl Delivered {
+    /// Batches that are neighbours in a chunk aren't copied.
+    fn new<'a>(
+        mut acquired: Vec<Acquired>,
+        batches: impl Iterator<Item = (&'a BatchHeader, &'a Bytes, Range<usize>)>,
+    ) -> Delivered {
+        acquired.sort_unstable_by_key(|it| it.offsets.start);
+        let mut pieces = Vec::<(Bytes, Range<usize>)>::new();
+        for (header, chunk, range) in batches {
+            match (
+                cut(header, chunk.slice(range.clone()), &acquired),
+                pieces.last_mut(),
+            ) {
+                (Some(part), _) => pieces.push((part.clone(), 0..part.len())),
+                (None, Some((bytes, last)))
+                    if (bytes.as_ptr(), last.end) == (chunk.as_ptr(), range.start) =>
+                {
+                    last.end = range.end
+                }
+                (None, _) => pieces.push((chunk.clone(), range)),
+            }
+        }
+        let pieces = Vec::from_iter(pieces.into_iter().map(|(bytes, range)| bytes.slice(range)));
+        acquired.dedup_by(|next, last| {
+            let continues =
+                (last.offsets.end, last.deliveries) == (next.offsets.start, next.deliveries);
+            if continues {
+                last.offsets.end = next.offsets.end;
+            }
+            continues
+        });
+        let batches = match &pieces[..] {
+            [only] => only.clone(),
+            several => several.concat().into(),
+        };
+        Delivered { acquired, batches }
+    }
+}
+
+/// A batch with only the acquired records, if they are less than a quarter of an uncompressed one.
+fn cut(header: &BatchHeader, bytes: Bytes, acquired: &[Acquired]) -> Option<Bytes> {
+    let from = |offset| &acquired[acquired.partition_point(|it| it.offsets.end <= offset)..];
+    let inside = from(header.base_offset)
+        .iter()
+        .take_while(|it| it.offsets.start < header.next_offset());
+    let count: i64 = inside.map(|it| it.offsets.end - it.offsets.start).sum();
+    if 4 * count >= header.record_count.into() || header.attributes.codec() != Ok(Codec::None) {
+        return None;
+    }
+    let batch = Batch::parse(bytes).ok()?;
+    let kept = filter(
+        &batch,
+        &batch.records(0).ok()?,
+        Timestamp::NONE,
+        |record| match from(record.offset).first() {
+            Some(it) if it.offsets.contains(&record.offset) => Retention::Keep,
+            _ => Retention::Remove,
+        },
+    );
+    match kept {
+        Ok(Filtered::Some(bytes)) => Some(bytes),
+        _ => None,
+    }
+}

@@ -1,0 +1,277 @@
+//! Reads a share-partition's log, finds the records to deliver, and keeps the latest batches in memory.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::hash::{BuildHasher, RandomState};
+use std::num::NonZeroU64;
+use std::ops::Range;
+use std::sync::{Arc, LazyLock};
+
+use bytes::Bytes;
+use tokio::sync::{Notify, OwnedSemaphorePermit};
+use tokio::task::spawn_blocking;
+
+use super::actor::Place;
+use super::CACHE_BYTES;
+use crate::partition::{AbortedTransactions, FirstBatch, Read, ReadFrom, Reader};
+use klamm_engine::share::Scanned;
+use klamm_model::{lock, ErrorCode, Isolation, Offset, Refusal};
+use klamm_record::{Batch, BatchHeader, RecordError};
+use klamm_remote::RECORDS_BYTES_MAX;
+
+/// The size of a read for new records, unless the node has many share-partitions.
+const SCAN_BYTES_MAX: usize = 2 << 20;
+/// The size of a read for records that have waited.
+pub(super) const REREAD_BYTES: usize = 32 << 10;
+const CHUNKS_MAX: usize = 4;
+/// A century. The topic's own limit doesn't apply here, since it may have been lowered after a record was accepted.
+const DELAY_MS_MAX: i64 = 100 * 365 * 86_400_000;
+
+static KEY_HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::new);
+
+/// The configs that decide what a read finds.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) struct ScanRules {
+    pub isolation: Isolation,
+    pub reads_delays: bool,
+    pub reads_keys: bool,
+}
+
+/// The batches of one read.
+pub(super) struct Chunk {
+    pub bytes: Bytes,
+    /// Never empty.
+    batches: Vec<(BatchHeader, Range<usize>)>,
+    aborted: Option<AbortedTransactions>,
+    _memory: OwnedSemaphorePermit,
+}
+
+/// A share-partition's latest chunks, the newest first.
+#[derive(Default)]
+pub(super) struct Cache(VecDeque<Chunk>);
+
+impl Cache {
+    pub fn add(&mut self, chunk: Chunk) {
+        self.0.push_front(chunk);
+        self.0.truncate(CHUNKS_MAX);
+    }
+
+    pub fn clear(&mut self) {
+        self.0.clear();
+    }
+
+    /// The batch with this offset: its header, and its place in its chunk's bytes.
+    pub fn find(&self, offset: Offset) -> Option<(&BatchHeader, &Bytes, Range<usize>)> {
+        self.0.iter().find_map(|chunk| {
+            let (header, range) = chunk.find(offset)?;
+            Some((header, &chunk.bytes, range.clone()))
+        })
+    }
+}
+
+impl Chunk {
+    pub fn end(&self) -> Offset {
+        self.batches[self.batches.len() - 1].0.next_offset()
+    }
+
+    pub fn find(&self, offset: Offset) -> Option<&(BatchHeader, Range<usize>)> {
+        let index = self
+            .batches
+            .partition_point(|(it, _)| it.next_offset() <= offset);
+        self.batches
+            .get(index)
+            .filter(|(it, _)| it.base_offset <= offset)
+    }
+
+    /// The records that members may get.
+    fn deliverable(&self, rules: ScanRules) -> Result<Vec<Scanned>, RecordError> {
+        let aborted = self
+            .aborted
+            .iter()
+            .flat_map(|it| it.in_batches(&self.bytes));
+        let aborted = BTreeMap::from_iter(
+            aborted.map(|it| ((it.producer_id, it.marker_offset), it.first_offset)),
+        );
+        let is_aborted = |it: &BatchHeader| {
+            let next = aborted.range((it.producer_id, it.base_offset)..).next();
+            it.attributes.is_transactional()
+                && next.is_some_and(|((producer, _), first)| {
+                    *producer == it.producer_id && *first <= it.last_offset()
+                })
+        };
+        let mut found = Vec::new();
+        for (header, range) in &self.batches {
+            if header.attributes.is_control() || header.record_count == 0 || is_aborted(header) {
+                continue;
+            }
+            match rules.needs_records(header) {
+                true => found.extend(rules.scan_records(self.bytes.slice(range.clone()))?),
+                false => found.push(Scanned {
+                    offsets: header.base_offset..header.next_offset(),
+                    due: None,
+                    key: None,
+                }),
+            }
+        }
+        Ok(found)
+    }
+}
+
+impl ScanRules {
+    /// Otherwise the header is enough. It doesn't say which records compaction has removed.
+    fn needs_records(self, header: &BatchHeader) -> bool {
+        self.reads_delays || self.reads_keys || header.record_count <= header.last_offset_delta
+    }
+
+    fn scan_records(self, batch: Bytes) -> Result<Vec<Scanned>, RecordError> {
+        let mut found = Vec::<Scanned>::new();
+        for record in &Batch::parse(batch)?.records(RECORDS_BYTES_MAX)? {
+            let record = record?;
+            // An invalid header is older than the topic's config.
+            let due = record
+                .due(record.timestamp, DELAY_MS_MAX)
+                .ok()
+                .flatten()
+                .filter(|_| self.reads_delays);
+            let key = record
+                .key
+                .filter(|_| self.reads_keys)
+                .map(|it| NonZeroU64::MIN | KEY_HASHER.hash_one(it));
+            let offsets = record.offset..record.offset + 1;
+            match found.last_mut() {
+                Some(last)
+                    if (last.offsets.end, last.due, last.key.or(key))
+                        == (offsets.start, due, None) =>
+                {
+                    last.offsets.end = offsets.end
+                }
+                _ => found.push(Scanned { offsets, due, key }),
+            }
+        }
+        Ok(found)
+    }
+}
+
+impl Place {
+    /// Reads new records. `None` if there are none; `more` is notified when that changes.
+    pub async fn scan(
+        &self,
+        offset: Offset,
+        rules: ScanRules,
+        more: &Arc<Notify>,
+    ) -> Result<Option<(Chunk, Vec<Scanned>)>, Refusal> {
+        let request = || Read {
+            bytes_max: self.scan_bytes(),
+            reader: Some(Reader::new(more)),
+            ..self.request(offset, rules.isolation)
+        };
+        let Some(chunk) = self.read(request).await? else {
+            return Ok(None);
+        };
+        let is_slow = chunk.batches.iter().any(|(it, _)| rules.needs_records(it));
+        let scan = move || chunk.deliverable(rules).map(|found| Some((chunk, found)));
+        match is_slow {
+            true => decoding(scan).await,
+            false => scan().map_err(undecodable),
+        }
+    }
+
+    /// Reads the batch with this offset again. `None` if it is deleted.
+    pub async fn reread(&self, offset: Offset, bytes_max: usize) -> Result<Option<Chunk>, Refusal> {
+        match self
+            .read(|| Read {
+                bytes_max,
+                ..self.request(offset, Isolation::ReadUncommitted)
+            })
+            .await?
+        {
+            Some(chunk) if chunk.find(offset).is_some() => Ok(Some(chunk)),
+            _ if offset < self.log().start() => Ok(None),
+            _ => Err(ErrorCode::OffsetNotAvailable.into()),
+        }
+    }
+
+    /// The size of a read that is followed by others in order.
+    pub fn scan_bytes(&self) -> usize {
+        let share = CACHE_BYTES / CHUNKS_MAX / (lock(&self.shares.running).len() + 1);
+        share.clamp(REREAD_BYTES, SCAN_BYTES_MAX)
+    }
+
+    /// Whether there is certainly nothing to read from this offset on.
+    pub fn ends_at(&self, offset: Offset, isolation: Isolation) -> bool {
+        self.replica
+            .read_at_end(&mut self.request(offset, isolation))
+            .is_some()
+    }
+
+    /// Whether a read may have to wait for memory.
+    pub fn is_memory_scarce(&self) -> bool {
+        self.shares.memory.available_permits() < CACHE_BYTES / 4
+    }
+
+    fn request(&self, offset: Offset, isolation: Isolation) -> Read {
+        Read {
+            current_leader_epoch: self.epoch,
+            offset,
+            bytes_max: REREAD_BYTES,
+            first: FirstBatch::Always,
+            isolation,
+            rack: None,
+            reader: None,
+        }
+    }
+
+    async fn read(&self, request: impl Fn() -> Read) -> Result<Option<Chunk>, Refusal> {
+        let log = self.log();
+        let (reply, offset, bytes_max) = loop {
+            let mut read @ Read {
+                offset, bytes_max, ..
+            } = request();
+            // This wakes no sleeping replica.
+            if log.read_at_end(&mut read).is_some() {
+                return Ok(None);
+            }
+            match log.read(read).await? {
+                (_, Some(download)) => download.await,
+                (reply, None) => break (reply, offset, bytes_max),
+            }
+        };
+        let plan = match reply.found {
+            Ok(ReadFrom::Here(plan)) => plan,
+            Ok(ReadFrom::Bucket(Some(code))) => return Err(code.into()),
+            Err(refusal) if offset >= reply.log_start_offset => return Err(refusal),
+            _ => return Ok(None),
+        };
+        let size = match plan.is_limited() {
+            true => plan.measure().await.first_batch.max(plan.bytes_max()),
+            false => plan.bytes_max(),
+        };
+        let memory = self
+            .shares
+            .memory
+            .clone()
+            .acquire_many_owned(size.min(CACHE_BYTES / 4) as u32);
+        let _memory = memory.await.expect("it is never closed");
+        let bytes = plan.carry_out(bytes_max, FirstBatch::Always).await?;
+        let batches = Vec::from_iter(BatchHeader::each_in(&bytes));
+        Ok((!batches.is_empty()).then_some(Chunk {
+            bytes,
+            batches,
+            aborted: reply.aborted,
+            _memory,
+        }))
+    }
+}
+
+/// Decompresses records on another thread.
+pub(super) async fn decoding<T: Send + 'static>(
+    job: impl FnOnce() -> Result<T, RecordError> + Send + 'static,
+) -> Result<T, Refusal> {
+    spawn_blocking(job)
+        .await
+        .map_err(|_| ErrorCode::UnknownServerError)?
+        .map_err(undecodable)
+}
+
+pub(super) fn undecodable(error: RecordError) -> Refusal {
+    Refusal::new(ErrorCode::CorruptMessage, error.to_string())
+}

@@ -1,0 +1,192 @@
+//! Loads and writes a share-partition's state at its share coordinator.
+
+use std::time::Duration;
+
+use tokio::time::{sleep, Instant};
+
+use super::actor::Place;
+use super::WRITE_TIMEOUT;
+use crate::partition::{EpochEnd, FindEpochEnd, FindOffset};
+use klamm_engine::metadata::{OffsetReset, ShareConfig};
+use klamm_engine::share::{Answer, EpochHistory, Fence, Operation, SharePartition, Span, Spans};
+use klamm_model::{ErrorCode, LeaderEpoch, Offset, Refusal, Timestamp};
+use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
+
+/// A write has to fit into a message between nodes.
+const CHANGES_PER_WRITE: usize = 5_000;
+const HISTORY_EPOCHS_MAX: usize = 8;
+const LOAD_RETRY_DELAY: Duration = Duration::from_millis(20);
+
+/// The right to write a share-partition's state. A write takes it, so there is one at a time.
+pub(super) struct Writer {
+    fence: Fence,
+    sequence: i32,
+}
+
+impl Place {
+    /// Fences earlier leaders, and continues from what they have stored.
+    pub async fn load(&self) -> Result<(SharePartition, Writer), Refusal> {
+        use ErrorCode::*;
+        let deadline = Instant::now() + WRITE_TIMEOUT;
+        loop {
+            match self.try_to_load().await {
+                // A new leader takes a moment to start, and to learn its high watermark.
+                Err(Refusal {
+                    code:
+                        NotLeaderOrFollower | UnknownLeaderEpoch | OffsetNotAvailable | FencedStateEpoch,
+                    ..
+                }) if Instant::now() < deadline => sleep(LOAD_RETRY_DELAY).await,
+                loaded => return loaded,
+            }
+        }
+    }
+
+    async fn try_to_load(&self) -> Result<(SharePartition, Writer), Refusal> {
+        let partition = self.replica.id();
+        let config = self.shares.image().share_config(&self.group);
+        let summary = match self
+            .ask(Operation::Describe(vec![(partition, Offset::ZERO)]))
+            .await?
+        {
+            Answer::Described(found) if !found.is_empty() => found[0],
+            _ => {
+                return Err(Refusal::new(
+                    ErrorCode::UnknownServerError,
+                    "the group hasn't assigned this partition",
+                ))
+            }
+        };
+        let claim = Operation::Claim {
+            partition,
+            seen: summary.fence,
+            leader_epoch: self.epoch,
+            start: match summary.start {
+                Offset::NONE => self.first_offset(&config).await?,
+                start => start,
+            },
+            history: self.history().await?,
+            valid_to: self.common_end(summary.fence).await?,
+        };
+        let (fence, start) = self.change(claim).await?;
+        let (mut spans, mut next) = (Spans::default(), start);
+        while let Answer::Spans(more) = self.ask(Operation::Read(partition, fence, next)).await? {
+            let Some(last) = more.last() else { break };
+            next = last.offsets.end;
+            spans.extend(more);
+        }
+        Ok((
+            SharePartition::new(config, start, spans),
+            Writer { fence, sequence: 0 },
+        ))
+    }
+
+    /// Returns the start offset once the changes are committed. Without any, it only checks the fence.
+    pub async fn write(
+        &self,
+        mut writer: Writer,
+        mut changes: Vec<Span>,
+    ) -> Result<(Writer, Offset), Refusal> {
+        loop {
+            let rest = changes.split_off(changes.len().min(CHANGES_PER_WRITE));
+            writer.sequence = writer.sequence.wrapping_add((!changes.is_empty()).into());
+            let write = Operation::Write(self.replica.id(), writer.fence, writer.sequence, changes);
+            let (_, start) = self.change(write).await?;
+            if rest.is_empty() {
+                return Ok((writer, start));
+            }
+            changes = rest;
+        }
+    }
+
+    async fn first_offset(&self, config: &ShareConfig) -> Result<Offset, Refusal> {
+        let log = self.log();
+        let find = |timestamp| {
+            log.find_offset(
+                FindOffset {
+                    current_leader_epoch: self.epoch,
+                    timestamp,
+                    isolation: config.isolation,
+                },
+                Instant::now() + WRITE_TIMEOUT,
+            )
+        };
+        // Before the search, so that records which arrive during it aren't skipped.
+        let end = find(LATEST_TIMESTAMP).await?.offset;
+        Ok(match config.offset_reset {
+            OffsetReset::Earliest => log.start(),
+            OffsetReset::Latest => end,
+            OffsetReset::ByDuration(ms) => match find(Timestamp((Timestamp::now().0 - ms).max(0)))
+                .await?
+                .offset
+            {
+                Offset::NONE => end,
+                found => found,
+            },
+        })
+    }
+
+    /// The current epoch, and the latest ones that have records in the local log.
+    async fn history(&self) -> Result<EpochHistory, Refusal> {
+        let (mut history, mut epoch) = (EpochHistory::new(), self.epoch);
+        let log_start = self.replica.gauges().log_start();
+        while history.len() < HISTORY_EPOCHS_MAX {
+            let previous = self.end_of(LeaderEpoch(epoch.0 - 1)).await?;
+            let start = previous.map_or(log_start, |it| it.end_offset);
+            if history.last().is_none_or(|(_, next)| start < *next) {
+                history.push((epoch, start));
+            }
+            match previous {
+                Some(previous) if start > log_start => epoch = previous.leader_epoch,
+                _ => break,
+            }
+        }
+        Ok(history)
+    }
+
+    /// How far this log has the same records as that of the leader who wrote the state. After an unclean election, it has others
+    /// at offsets that the group has finished.
+    async fn common_end(&self, fence: Fence) -> Result<Offset, Refusal> {
+        let Answer::History(history) = self
+            .ask(Operation::History(self.replica.id(), fence))
+            .await?
+        else {
+            return Err(ErrorCode::UnknownServerError.into());
+        };
+        let mut end = self
+            .end_of(self.epoch)
+            .await?
+            .ok_or(ErrorCode::UnknownLeaderEpoch)?
+            .end_offset;
+        for &(epoch, start) in &history {
+            match self.end_of(epoch).await? {
+                Some(own) if own.leader_epoch == epoch => return Ok(end.min(own.end_offset)),
+                Some(own) => end = end.min(start).min(own.end_offset),
+                None => end = end.min(start),
+            }
+        }
+        Ok(match history.len() {
+            HISTORY_EPOCHS_MAX => self.log().start(),
+            _ => end,
+        })
+    }
+
+    async fn end_of(&self, leader_epoch: LeaderEpoch) -> Result<Option<EpochEnd>, Refusal> {
+        self.log()
+            .find_epoch_end(FindEpochEnd {
+                current_leader_epoch: self.epoch,
+                leader_epoch,
+            })
+            .await
+    }
+
+    async fn change(&self, operation: Operation) -> Result<(Fence, Offset), ErrorCode> {
+        match self.ask(operation).await? {
+            Answer::Stored(fence, start) => Ok((fence, start)),
+            _ => Err(ErrorCode::UnknownServerError),
+        }
+    }
+
+    async fn ask(&self, operation: Operation) -> Result<Answer, ErrorCode> {
+        self.shares.insist(&self.group, operation).await
+    }
+}

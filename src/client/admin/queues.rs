@@ -1,0 +1,102 @@
+//! Share groups: their members, and what they have yet to do.
+
+use super::{check_code, members, only_result, Admin, GroupMember};
+use crate::ClientError;
+use klamm_model::{ErrorCode, Offset};
+use klamm_protocol::{describe_share_group_offsets as offsets, share_group_describe as describe};
+
+/// A share group.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Queue {
+    /// In no particular order.
+    pub members: Vec<GroupMember>,
+    /// By topic and number.
+    pub partitions: Vec<QueuePartition>,
+}
+
+/// A share group's progress in one partition.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct QueuePartition {
+    /// The topic's name.
+    pub topic: String,
+    /// The partition's number.
+    pub partition: i32,
+    /// All earlier records are finished. `None` before the first fetch.
+    pub start: Option<Offset>,
+    /// The number of unfinished offsets, if the leader has answered.
+    pub lag: Option<i64>,
+    /// How many of them members hold. `None` unless members have recently fetched.
+    pub locked: Option<i64>,
+    /// How many of those that the leader has read wait for their time or their key. `None` likewise.
+    pub delayed: Option<i64>,
+    /// The member that holds the first locked record.
+    pub oldest_holder: Option<String>,
+}
+
+impl Admin {
+    /// Describes a share group. `None` if there is none of this name.
+    pub async fn describe_queue(&self, group: &str) -> Result<Option<Queue>, ClientError> {
+        let request = describe::Request {
+            group_ids: vec![group.into()],
+            ..Default::default()
+        };
+        let response = self.call_coordinator::<describe::Api>(group, &request, |it| {
+            Some(it.groups.first()?.error_code)
+        });
+        let found = only_result(response.await?.groups, "ShareGroupDescribe")?;
+        if found.error_code == ErrorCode::GroupIdNotFound {
+            return Ok(None);
+        }
+        check_code(
+            "the coordinator",
+            "ShareGroupDescribe",
+            found.error_code,
+            found.error_message,
+        )?;
+        let members = found.members.into_iter().map(|it| GroupMember {
+            member_id: it.member_id,
+            instance_id: None,
+            client_id: it.client_id,
+            host: it.client_host,
+            epoch: Some(it.member_epoch),
+            owns: members::partitions(it.assignment),
+        });
+        Ok(Some(Queue {
+            members: members.collect(),
+            partitions: self.queue_partitions(group).await?,
+        }))
+    }
+
+    async fn queue_partitions(&self, group: &str) -> Result<Vec<QueuePartition>, ClientError> {
+        const API: &str = "DescribeShareGroupOffsets";
+        let request = offsets::Request {
+            groups: vec![offsets::RequestGroup {
+                group_id: group.into(),
+                topics: None,
+            }],
+        };
+        let response = self.call_coordinator::<offsets::Api>(group, &request, |it| {
+            Some(it.groups.first()?.error_code)
+        });
+        let found = only_result(response.await?.groups, API)?;
+        check_code(
+            "the coordinator",
+            API,
+            found.error_code,
+            found.error_message,
+        )?;
+        Ok(Vec::from_iter(found.topics.into_iter().flat_map(|topic| {
+            topic.partitions.into_iter().map(move |it| QueuePartition {
+                topic: topic.topic_name.clone(),
+                partition: it.partition_index,
+                start: (it.start_offset >= Offset::ZERO).then_some(it.start_offset),
+                lag: (it.lag >= 0).then_some(it.lag),
+                locked: it.activity.as_ref().map(|it| it.locked),
+                delayed: it.activity.as_ref().map(|it| it.delayed),
+                oldest_holder: it.activity.and_then(|it| it.oldest_holder),
+            })
+        })))
+    }
+}

@@ -1,0 +1,224 @@
+//! The effective configs of a share group, and the rules for its dead-letter topic and for delays.
+
+use super::alter_configs::Configs;
+use super::create_topics::NewTopic;
+use super::share_catalogue::*;
+use super::{BrokerDefaults, ConfigKey, MetadataImage, Topic, TopicConfig};
+use klamm_model::{ErrorCode, Isolation, Refusal, TopicId, TopicName};
+
+/// A share group's configs, parsed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ShareConfig {
+    /// `share.auto.offset.reset`.
+    pub offset_reset: OffsetReset,
+    /// `share.isolation.level`.
+    pub isolation: Isolation,
+    /// `share.record.lock.duration.ms`.
+    pub lock_ms: i64,
+    /// `share.delivery.count.limit`.
+    pub delivery_limit: u8,
+    /// `share.partition.max.record.locks`.
+    pub locks_max: i64,
+    /// `klamm.share.partition.max.pending`.
+    pub pending_max: i64,
+    /// `share.renew.acknowledge.enable`.
+    pub allows_renewals: bool,
+    /// `klamm.share.retry.backoff.ms`.
+    pub backoff_ms: i64,
+    /// `klamm.share.retry.backoff.max.ms`.
+    pub backoff_ms_max: i64,
+    /// `klamm.share.ordering`.
+    pub orders_by_key: bool,
+    /// `errors.deadletterqueue.topic.name`.
+    pub dead_letter_topic: Option<String>,
+    /// `errors.deadletterqueue.copy.record.enable`.
+    pub copies_records: bool,
+}
+
+/// Where a share group starts in a partition that it hasn't read yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OffsetReset {
+    /// At the first record.
+    Earliest,
+    /// After the last one.
+    Latest,
+    /// At the first record that is at most this many milliseconds old.
+    ByDuration(i64),
+}
+
+impl OffsetReset {
+    pub(super) fn parse(text: &str) -> Option<OffsetReset> {
+        match &*text.trim().to_ascii_lowercase() {
+            "earliest" => Some(OffsetReset::Earliest),
+            "latest" => Some(OffsetReset::Latest),
+            other => {
+                let span: jiff::Span = other.strip_prefix("by_duration:")?.parse().ok()?;
+                let duration = span.to_duration(jiff::SpanRelativeTo::days_are_24_hours());
+                let ms = i64::try_from(duration.ok()?.as_millis()).ok()?;
+                (ms >= 0).then_some(OffsetReset::ByDuration(ms))
+            }
+        }
+    }
+}
+
+impl MetadataImage {
+    /// The configs of a share group, which needn't exist.
+    pub fn share_config(&self, group: &str) -> ShareConfig {
+        let text = |key| self.share_value(group, key);
+        let number = |key| self.share_number(group, key);
+        ShareConfig {
+            offset_reset: OffsetReset::parse(text(&OFFSET_RESET)).unwrap_or(OffsetReset::Earliest),
+            isolation: match text(&ISOLATION) {
+                "read_committed" => Isolation::ReadCommitted,
+                _ => Isolation::ReadUncommitted,
+            },
+            lock_ms: number(&LOCK_DURATION).into(),
+            delivery_limit: number(&DELIVERY_LIMIT).try_into().unwrap_or(u8::MAX),
+            locks_max: number(&LOCKS_MAX).into(),
+            pending_max: number(&PENDING_MAX).into(),
+            allows_renewals: is_true(text(&RENEWALS)),
+            backoff_ms: number(&BACKOFF).into(),
+            backoff_ms_max: number(&BACKOFF_MAX).into(),
+            orders_by_key: text(&ORDERING) == "key",
+            dead_letter_topic: Some(text(&DEAD_LETTER_TOPIC).to_owned())
+                .filter(|it| !it.is_empty()),
+            copies_records: is_true(text(&COPY_RECORD)),
+        }
+    }
+
+    /// Only `share.record.lock.duration.ms`, which every response to a member has.
+    pub fn share_lock_ms(&self, group: &str) -> i32 {
+        self.share_number(group, &LOCK_DURATION)
+    }
+
+    /// A share group's session timeout and heartbeat interval.
+    pub(crate) fn share_timing_ms(&self, group: &str) -> (i32, i32) {
+        (
+            self.share_number(group, &SESSION_TIMEOUT),
+            self.share_number(group, &HEARTBEAT_INTERVAL),
+        )
+    }
+
+    /// Fails unless dead letters may be written to a topic of this name, now or once it is created.
+    pub fn check_dead_letter_topic(
+        &self,
+        name: &str,
+        defaults: &BrokerDefaults,
+    ) -> Result<(), Refusal> {
+        let refuse = |reason: String| {
+            Err(Refusal::new(
+                ErrorCode::InvalidConfig,
+                format!("{name} can't take dead letters: {reason}"),
+            ))
+        };
+        let prefix = self.cluster_value(&TOPIC_PREFIX);
+        if let Err(reason) = name.parse::<TopicName>() {
+            return refuse(reason);
+        }
+        if !name.starts_with(prefix) || name.starts_with('_') {
+            return refuse(format!(
+                "its name must begin with {prefix:?}, and not with an underscore"
+            ));
+        }
+        let Some(topic) = self.topic_by_name(name) else {
+            return Ok(());
+        };
+        if !topic
+            .configs
+            .get(TAKES_DEAD_LETTERS)
+            .is_some_and(|it| is_true(it))
+        {
+            return refuse(format!("it needs {TAKES_DEAD_LETTERS}=true"));
+        }
+        let config = TopicConfig::of(topic, defaults);
+        match config.cleanup_policy.compacts()
+            || config.mirror_source.is_some()
+            || !config.schema_rules.is_empty()
+        {
+            true => refuse("it is compacted, is a mirror, or validates schemas".into()),
+            false => Ok(()),
+        }
+    }
+
+    /// A topic for the dead letters of `source`, unless the brokers may not create one. Its records never expire.
+    pub fn new_dead_letter_topic(
+        &self,
+        name: &str,
+        id: TopicId,
+        source: &Topic,
+    ) -> Option<NewTopic> {
+        let own = [
+            (TAKES_DEAD_LETTERS, "true"),
+            ("cleanup.policy", "delete"),
+            ("retention.ms", "-1"),
+            ("retention.bytes", "-1"),
+        ];
+        let inherited = ["max.message.bytes", "min.insync.replicas"]
+            .into_iter()
+            .filter_map(|name| Some((name, &**source.configs.get(name)?)));
+        let configs = own.into_iter().chain(inherited);
+        let replicas = source.partition(0)?.target_replicas().len();
+        is_true(self.cluster_value(&CREATES_TOPICS)).then(|| NewTopic {
+            name: name.into(),
+            id,
+            partitions: 1,
+            replication_factor: replicas as i16,
+            assignments: Vec::new(),
+            configs: configs
+                .map(|(name, value)| (name.into(), Some(value.into())))
+                .collect(),
+        })
+    }
+
+    fn share_number(&self, group: &str, key: &ConfigKey) -> i32 {
+        self.share_value(group, key).parse().unwrap_or(i32::MAX)
+    }
+
+    fn share_value(&self, group: &str, key: &ConfigKey) -> &str {
+        let own = self.group_configs(group).get(key.name).map(String::as_str);
+        own.or_else(|| self.dynamic_value(None, key.broker_synonym))
+            .unwrap_or(key.default)
+            .trim()
+    }
+
+    fn cluster_value(&self, key: &ConfigKey) -> &str {
+        self.dynamic_value(None, key.name)
+            .unwrap_or(key.default)
+            .trim()
+    }
+}
+
+impl Topic {
+    /// `klamm.delay.max.ms`, if the topic allows delays.
+    pub fn delay_ms_max(&self) -> Option<i64> {
+        delay_ms_max(&self.configs)
+    }
+}
+
+pub(super) fn delay_ms_max(configs: &Configs) -> Option<i64> {
+    configs
+        .get(DELAY_MAX)?
+        .trim()
+        .parse()
+        .ok()
+        .filter(|ms| *ms > 0)
+}
+
+/// A record must not expire before it is due.
+pub(super) fn check_delay(configs: &Configs, defaults: &BrokerDefaults) -> Result<(), Refusal> {
+    let Some(delay) = delay_ms_max(configs) else {
+        return Ok(());
+    };
+    let config = TopicConfig::resolve(configs, defaults);
+    match config.retention_ms {
+        Some(retention) if config.cleanup_policy.deletes() && retention <= delay => {
+            let message = format!("{DELAY_MAX} ({delay}) must be below retention.ms ({retention})");
+            Err(Refusal::new(ErrorCode::InvalidConfig, message))
+        }
+        _ => Ok(()),
+    }
+}
+
+fn is_true(value: &str) -> bool {
+    value.trim().eq_ignore_ascii_case("true")
+}

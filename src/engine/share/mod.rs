@@ -1,0 +1,35 @@
+//! Queues: the members of a share group acquire single records, and acknowledge each one (KIP-932).
+//!
+//! A *share-partition* is one group's view of one partition. The partition's leader runs its [`SharePartition`], which decides
+//! who gets which record. Locks exist only there. What must survive a failover goes to the group's *share coordinator*, a
+//! [`StateShard`], which stores it in `__share_group_state`. A record whose delivery has ended stays out of reach until its new
+//! state is committed.
+//!
+//! | File | Contents |
+//! |---|---|
+//! | `partition` | a record's way from the log to its end |
+//! | `backlog` | the records that wait for a member, a time or their key |
+//! | `locks` | the records that members hold |
+//! | `messages` | the requests to a share coordinator |
+//! | `shard` | the share coordinator, which decides them in turns |
+//! | `group_state` | its decisions |
+//! | `spans`, `stored`, `records` | the stored state of a share-partition, and its format |
+//!
+//! [ADR 0062](../../../docs/internals/adr/0062-queues.md) has the reasons.
+
+mod backlog;
+mod group_state;
+mod locks;
+mod messages;
+mod partition;
+mod records;
+mod shard;
+mod spans;
+mod stored;
+
+pub use locks::Holder;
+pub use messages::{Answer, EpochHistory, Fence, Mark, Operation, Request, Summary};
+pub use partition::{Acquired, Counts, DeadLetters, Scanned, SharePartition, Wanted};
+pub use records::{restored_share_state, StateRecord};
+pub use shard::StateShard;
+pub use spans::{Cause, RecordState, Span, Spans};

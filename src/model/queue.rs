@@ -1,0 +1,36 @@
+//! The names and codes of queues that clients and brokers share.
+
+/// The header with the time before which share groups don't get a record, in Unix milliseconds.
+pub const DELIVER_AT_HEADER: &str = "klamm.deliver.at";
+/// The same, in milliseconds after the record's timestamp.
+pub const DELAY_HEADER: &str = "klamm.delay.ms";
+/// What the headers begin with that say where a dead letter comes from (KIP-1191).
+pub const DEAD_LETTER_HEADER_PREFIX: &str = "__dlq.errors.";
+/// The group config that names the topic for dead letters.
+pub const DEAD_LETTER_TOPIC_CONFIG: &str = "errors.deadletterqueue.topic.name";
+
+/// What a member says about a record that it holds. The numbers are Kafka's.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum AcknowledgeType {
+    /// The offset has no record.
+    Gap = 0,
+    /// It was processed.
+    Accept = 1,
+    /// It should be delivered again.
+    Release = 2,
+    /// It can't be processed, and becomes a dead letter.
+    Reject = 3,
+    /// It is still being processed, and its lock starts again.
+    Renew = 4,
+}
+
+impl AcknowledgeType {
+    /// `None` for an unknown number.
+    pub fn from_code(code: i8) -> Option<AcknowledgeType> {
+        use AcknowledgeType::*;
+        [Gap, Accept, Release, Reject, Renew]
+            .into_iter()
+            .find(|it| *it as i8 == code)
+    }
+}

@@ -1,0 +1,243 @@
+//! A share group's dead letters, and `klamm queue redrive`. The consumer group `GROUP.redrive` remembers which are done.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use crate::connection::Bootstrap;
+use crate::error::CliError;
+use crate::output::{counted, print, warn};
+use klamm_client::raw::Raw;
+use klamm_client::{
+    Admin, Client, ClientError, ConfigScope, DeliveryFuture, Producer, ProducerConfig,
+    ProducerRecord,
+};
+use klamm_model::queue::{DEAD_LETTER_HEADER_PREFIX, DEAD_LETTER_TOPIC_CONFIG};
+use klamm_model::{Offset, KEEP_OFFSET};
+use klamm_protocol::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};
+use klamm_protocol::offset_commit::{self, OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use klamm_record::RecordView;
+
+const READ_BYTES: usize = 1 << 20;
+
+/// Write a share group's dead letters to their topics again, so that it retries them
+///
+/// All readers of those topics see the new records. The dead letters stay, but the next redrive skips
+/// them. One that is interrupted may write some twice.
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    /// The group's ID
+    group: String,
+    #[command(flatten)]
+    bootstrap: Bootstrap,
+}
+
+/// The part of a group's dead-letter topic that it hasn't redriven yet.
+pub struct DeadLetters {
+    pub topic: String,
+    partitions: Vec<(i32, Range<Offset>)>,
+}
+
+impl DeadLetters {
+    /// `None` if the group has no such topic configured.
+    pub async fn of(admin: &Admin, group: &str) -> Result<Option<DeadLetters>, ClientError> {
+        let Some(topic) = topic_of(admin, group).await? else {
+            return Ok(None);
+        };
+        let ends = match admin.describe_topic(&topic).await {
+            Err(error) if error.is_unknown_topic() => Vec::new(),
+            _ => admin.list_offsets(&topic, LATEST_TIMESTAMP).await?,
+        };
+        let (done, mut partitions) = (
+            admin.group_offsets(&redrive_group(group)).await?,
+            Vec::new(),
+        );
+        for (partition, end) in ends {
+            let first = admin
+                .list_offset(&topic, partition, EARLIEST_TIMESTAMP)
+                .await?;
+            let next = done
+                .get(&(topic.clone(), partition))
+                .map_or(first, |it| first.max(*it));
+            partitions.push((partition, next.min(end)..end));
+        }
+        Ok(Some(DeadLetters { topic, partitions }))
+    }
+
+    pub fn count(&self) -> u64 {
+        self.partitions
+            .iter()
+            .map(|(_, it)| (it.end - it.start) as u64)
+            .sum()
+    }
+}
+
+/// The name of the group's dead-letter topic, which may not exist yet.
+pub async fn topic_of(admin: &Admin, group: &str) -> Result<Option<String>, ClientError> {
+    let configs = admin
+        .describe_configs_of(&ConfigScope::Group(group.into()))
+        .await?;
+    let config = configs
+        .into_iter()
+        .find(|it| it.name == DEAD_LETTER_TOPIC_CONFIG);
+    Ok(config.and_then(|it| it.value).filter(|it| !it.is_empty()))
+}
+
+struct Redrive {
+    client: Client,
+    producer: Producer,
+    group: String,
+    /// Anybody who may write dead letters can name a topic in them, so only the group's own are believed.
+    sources: BTreeSet<(String, i32)>,
+    written: u64,
+}
+
+pub async fn redrive(Args { group, bootstrap }: Args) -> Result<(), CliError> {
+    let client = bootstrap.connect().await?;
+    let Some(queue) = client.admin().describe_queue(&group).await? else {
+        return Err(CliError::failed(format!("there is no share group {group}")));
+    };
+    let Some(dead) = DeadLetters::of(&client.admin(), &group).await? else {
+        return Err(CliError::failed(format!(
+            "{group} has no {DEAD_LETTER_TOPIC_CONFIG}"
+        )));
+    };
+    let mut config = ProducerConfig::default();
+    // The topics have accepted these records before.
+    config.record_bytes_max = config.buffer_bytes;
+    let mut redrive = Redrive {
+        producer: client.producer(config),
+        client,
+        group,
+        sources: queue
+            .partitions
+            .into_iter()
+            .map(|it| (it.topic, it.partition))
+            .collect(),
+        written: 0,
+    };
+    for (partition, offsets) in dead.partitions {
+        redrive.partition(&dead.topic, partition, offsets).await?;
+    }
+    print(&format!(
+        "redrove {}",
+        counted(redrive.written, "dead letter")
+    ))
+}
+
+impl Redrive {
+    async fn partition(
+        &mut self,
+        topic: &str,
+        partition: i32,
+        mut offsets: Range<Offset>,
+    ) -> Result<(), CliError> {
+        // Without the right to remember its progress, it shouldn't begin.
+        self.commit(topic, partition, offsets.start).await?;
+        while !offsets.is_empty() {
+            let excerpt = self
+                .client
+                .admin()
+                .excerpt(&(topic.into(), partition), offsets.start, READ_BYTES)
+                .await?;
+            let mut deliveries = Vec::new();
+            for batch in &excerpt.batches {
+                for record in &excerpt.records(batch)? {
+                    let record = record.map_err(|it| excerpt.corrupt(batch.header(), it))?;
+                    if offsets.contains(&record.offset) {
+                        deliveries.extend(self.send(record).await?);
+                    }
+                }
+            }
+            for delivery in deliveries {
+                delivery
+                    .await
+                    .map_err(|it| CliError::failed(it.to_string()))?;
+                self.written += 1;
+            }
+            offsets.start = excerpt.next.min(offsets.end);
+            self.commit(topic, partition, offsets.start).await?;
+        }
+        Ok(())
+    }
+
+    async fn send(&self, letter: RecordView<'_>) -> Result<Option<DeliveryFuture>, CliError> {
+        let (added, own): (Vec<_>, Vec<_>) = letter
+            .headers
+            .iter()
+            .partition(|it| it.key.starts_with(DEAD_LETTER_HEADER_PREFIX));
+        let field = |name: &str| {
+            str::from_utf8(
+                added
+                    .iter()
+                    .rfind(|it| it.key[DEAD_LETTER_HEADER_PREFIX.len()..] == *name)?
+                    .value?,
+            )
+            .ok()
+        };
+        if field("group") != Some(&self.group) {
+            return Ok(None);
+        }
+        let source = || {
+            self.sources
+                .get(&(field("topic")?.into(), field("partition")?.parse().ok()?))
+        };
+        let Some((topic, partition)) = source().filter(|_| field("record.omitted").is_none())
+        else {
+            warn(&format!("skipped the dead letter at offset {}: it lacks its record, or the group doesn't read its topic", letter.offset));
+            return Ok(None);
+        };
+        let record = ProducerRecord {
+            partition: Some(*partition),
+            key: letter.key,
+            value: letter.value,
+            headers: &own,
+            ..ProducerRecord::to(topic)
+        };
+        self.producer
+            .send(record)
+            .await
+            .map(Some)
+            .map_err(|it| CliError::failed(it.to_string()))
+    }
+
+    /// The offset never expires, or old dead letters would be redriven once more.
+    async fn commit(
+        &self,
+        topic: &str,
+        partition_index: i32,
+        committed_offset: Offset,
+    ) -> Result<(), CliError> {
+        let partitions = vec![OffsetCommitRequestPartition {
+            partition_index,
+            committed_offset,
+            committed_metadata: Some(KEEP_OFFSET.into()),
+            ..Default::default()
+        }];
+        let request = offset_commit::Request {
+            group_id: redrive_group(&self.group),
+            generation_id_or_member_epoch: -1,
+            topics: vec![OffsetCommitRequestTopic {
+                name: topic.into(),
+                partitions,
+                ..Default::default()
+            }],
+            ..Default::default()
+        };
+        let code =
+            |it: &offset_commit::Response| Some(it.topics.first()?.partitions.first()?.error_code);
+        let response = Raw(&self.client)
+            .call_coordinator::<offset_commit::Api>(&request.group_id, &request, code)
+            .await?;
+        match code(&response).filter(|it| !it.is_ok()) {
+            Some(code) => Err(CliError::failed(format!(
+                "can't commit to group {}: {code}",
+                request.group_id
+            ))),
+            None => Ok(()),
+        }
+    }
+}
+
+fn redrive_group(group: &str) -> String {
+    format!("{group}.redrive")
+}

@@ -1,0 +1,74 @@
+//! Back-off, delays and order by key.
+
+use std::time::{Duration, Instant};
+
+use klamm::model::queue::AcknowledgeType::*;
+
+use crate::*;
+
+#[test]
+fn the_back_off_doubles_and_survives_a_crash() {
+    let queue = Queue::start(&["klamm.share.retry.backoff.ms=200"]);
+    let mut member = queue.join("a");
+    queue.append(1);
+    member.fetch(1);
+    for (delivery, ms) in [(2, 199), (3, 399)] {
+        let released = Instant::now();
+        member.acknowledge(0..=0, Release);
+        assert_eq!(member.fetch(1), [(0..=0, delivery)]);
+        assert!(released.elapsed() >= Duration::from_millis(ms));
+    }
+    queue.run("config set --group workers klamm.share.retry.backoff.ms=300000");
+    assert!(member.gets_nothing());
+    member.acknowledge(0..=0, Release);
+    let queue = queue.crash();
+    queue.append(1);
+    assert_eq!(queue.join("a").fetch(9), [(1..=1, 1)]);
+    assert_eq!(queue.described()["partitions"][0]["delayed"], 1);
+}
+
+#[test]
+fn delayed_records_come_when_due_and_malformed_delays_are_refused() {
+    let queue = Queue::start(&[]);
+    let refused = queue.try_run("topic alter jobs -c klamm.delay.max.ms=9999999999");
+    assert!(refused.unwrap_err().contains("must be below retention.ms"));
+    queue.broker.connect().delete_topic(TOPIC);
+    queue.run("topic create jobs -c klamm.delay.max.ms=900000");
+    for value in ["", "soon", "-1", "1.5", "9000000", "99999999999999999999"] {
+        assert_eq!(
+            queue.write("k", &[("klamm.delay.ms", value)]),
+            ErrorCode::InvalidRecord
+        );
+    }
+    assert_eq!(
+        queue.write("k", &[("klamm.delay.ms", "1"), ("klamm.deliver.at", "1")]),
+        ErrorCode::InvalidRecord
+    );
+    let mut member = queue.join("a");
+    let due = Timestamp::now().0 + 1000;
+    queue.write("k", &[("klamm.delay.ms", "800000")]);
+    for time in [due, due - 300] {
+        queue.write("k", &[("klamm.deliver.at", &time.to_string())]);
+    }
+    assert_eq!(member.fetch(1), [(2..=2, 1)]);
+    assert_eq!(member.fetch(9), [(1..=1, 1)]);
+    assert!(Timestamp::now().0 >= due);
+}
+
+#[test]
+fn a_key_waits_for_its_earlier_record_through_retries_and_crashes() {
+    let queue = Queue::start(&["klamm.share.ordering=key"]);
+    for key in ["a", "a", "b"] {
+        queue.write(key, &[]);
+    }
+    queue.append(2);
+    let mut member = queue.join("a");
+    assert_eq!(member.fetch(9), [(0..=0, 1), (2..=4, 1)]);
+    member.acknowledge(0..=0, Release);
+    member.acknowledge(2..=4, Accept);
+    let queue = queue.crash();
+    let mut member = queue.join("a");
+    assert_eq!(member.fetch(9), [(0..=0, 2)]);
+    member.acknowledge(0..=0, Accept);
+    assert_eq!(member.fetch(9), [(1..=1, 1)]);
+}
