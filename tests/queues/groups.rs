@@ -61,7 +61,11 @@ fn a_name_belongs_to_one_kind_of_group_at_a_time() {
     assert!(queue
         .try_run(commit)
         .unwrap_err()
-        .contains("GROUP_ID_NOT_FOUND"));
+        .contains("is a share group"));
+    assert!(queue
+        .try_run("consume jobs -g workers")
+        .unwrap_err()
+        .contains("INCONSISTENT_GROUP_PROTOCOL"));
     queue.run("group delete workers");
     queue.run(commit);
     assert_eq!(member.heartbeat(0).error_code, ErrorCode::GroupIdNotFound);

@@ -72,3 +72,21 @@ fn a_key_waits_for_its_earlier_record_through_retries_and_crashes() {
     member.acknowledge(0..=0, Accept);
     assert_eq!(member.fetch(9), [(1..=1, 1)]);
 }
+
+#[test]
+fn a_partition_sleeps_while_members_wait_and_wakes_for_a_retry() {
+    let queue = Queue::start_with(
+        setup().with("log.sleep_after_ms", 200),
+        &["share.record.lock.duration.ms=600000"],
+    );
+    let (mut member, mut wire) = (queue.join("a"), queue.broker.connect());
+    queue.append(1);
+    member.fetch(1);
+    klamm_harness::eventually("it sleeps", || {
+        member.gets_nothing() && wire.count_replicas(TOPIC, "sleeping") == 1
+    });
+    member.acknowledge(0..=0, Release);
+    assert_eq!(member.fetch(1), [(0..=0, 2)]);
+    queue.append(1);
+    assert_eq!(member.fetch(1), [(1..=1, 1)]);
+}

@@ -45,3 +45,20 @@ fn a_job_may_take_longer_than_its_lock() {
     queue.run("queue work jobs -g workers -n 1 -- sleep 5");
     assert_eq!(queue.described()["unfinished"], 0);
 }
+
+#[test]
+fn a_worker_that_is_set_up_wrongly_takes_no_record() {
+    let queue = Queue::start(&[]);
+    queue.append(1);
+    queue.run("topic create dlq.workers");
+    for (program, cause) in [
+        ("./missing", "no such executable"),
+        ("false", "can't take dead letters"),
+    ] {
+        let error = queue
+            .try_run(&format!("queue work jobs -g workers -n 1 -- {program}"))
+            .unwrap_err();
+        assert!(error.contains(cause), "{error}");
+    }
+    assert_eq!(queue.join("a").fetch(1), [(0..=0, 1)]);
+}

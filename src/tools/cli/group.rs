@@ -148,6 +148,12 @@ impl Reset {
 
 async fn reset(args: Reset) -> Result<(), CliError> {
     let admin = args.bootstrap.admin().await?;
+    if let Ok(Some(_)) = admin.describe_queue(&args.group).await {
+        return Err(CliError::failed(format!(
+            "{} is a share group: reset it with kafka-share-groups.sh",
+            args.group
+        )));
+    }
     let changes = offsets::plan_reset(&admin, &args.group, &args.topics, args.target()).await?;
     if args.execute {
         offsets::reset(&admin, &args.group, &changes).await?;

@@ -19,7 +19,7 @@ pub struct List {
 
 /// Show a share group's members, and its unfinished, locked and delayed records
 ///
-/// LOCKED and DELAYED are parts of UNFINISHED, and are known only while members fetch. Dead letters
+/// LOCKED and DELAYED are parts of UNFINISHED, and count only what members have reached so far. Dead letters
 /// are those in the group's topic for them since its last redrive.
 #[derive(Debug, clap::Args)]
 pub struct Args {

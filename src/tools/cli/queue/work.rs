@@ -1,8 +1,11 @@
 //! `klamm queue work`: runs a command for each record.
 
+use std::env;
 use std::ffi::{OsStr, OsString};
 use std::io::{self, Write};
 use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
 use std::pin::pin;
 use std::process::{Command, ExitStatus, Stdio};
 use std::slice;
@@ -56,12 +59,16 @@ pub struct Args {
 }
 
 pub async fn run(args: Args) -> Result<(), CliError> {
+    require_program(Path::new(&args.command[0]))?;
     let client = args.bootstrap.connect().await?;
     let (admin, group) = (client.admin(), args.group.as_ref().unwrap_or(&args.topic));
     suggest::topic(&admin, admin.describe_topic(&args.topic)).await?;
     if admin.describe_queue(group).await?.is_none() && admin.group_members(group).await?.is_none() {
-        if let Err(error) = configure(&admin, group).await {
-            warn(&format!("can't configure the new group, so it may skip existing and failing records: {error}"));
+        match configure(&admin, group).await {
+            Err(error) if error.code().is_some_and(|it| it.is_denial()) => warn(&format!(
+                "can't configure the new group, so it may skip existing records: {error}"
+            )),
+            configured => configured?,
         }
     }
     let mut queue = client.queue_consumer(group, &[&args.topic]).await?;
@@ -71,6 +78,26 @@ pub async fn run(args: Args) -> Result<(), CliError> {
     let outcome = work(&args, &mut queue).await;
     queue.close().await;
     outcome
+}
+
+/// Otherwise each start of a mistyped worker would use up a delivery of a good record.
+fn require_program(name: &Path) -> Result<(), CliError> {
+    let is_executable = |file: &Path| {
+        file.metadata()
+            .is_ok_and(|it| it.is_file() && it.permissions().mode() & 0o111 != 0)
+    };
+    let exists = match name.as_os_str().as_bytes().contains(&b'/') {
+        true => is_executable(name),
+        false => env::var_os("PATH")
+            .is_none_or(|all| env::split_paths(&all).any(|it| is_executable(&it.join(name)))),
+    };
+    match exists {
+        true => Ok(()),
+        false => Err(CliError::failed(format!(
+            "can't run {}: there is no such executable",
+            name.display()
+        ))),
+    }
 }
 
 /// With Kafka's defaults, a group would skip the jobs that are waiting, and drop those that fail.
@@ -140,17 +167,20 @@ async fn process(
     };
     let status =
         ended.map_err(|it| CliError::io(format!("can't run {}", words[0].display()), it))?;
-    if !status.success() {
-        inform(&format!(
-            "{name} failed in delivery {} ({status})",
-            job.delivery_count
-        ));
-    }
+
     let kind = match status.code() {
         Some(0) => AcknowledgeType::Accept,
         Some(REJECT_CODE) => AcknowledgeType::Reject,
         _ => AcknowledgeType::Release,
     };
+    match kind {
+        AcknowledgeType::Accept => {}
+        AcknowledgeType::Reject => inform(&format!("{name} is rejected")),
+        _ => inform(&format!(
+            "{name} failed in delivery {} ({status})",
+            job.delivery_count
+        )),
+    }
     acknowledge(kind).await;
     Ok(())
 }
