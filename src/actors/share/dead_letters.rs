@@ -10,7 +10,7 @@ use tokio::sync::mpsc;
 use tokio::time::sleep;
 
 use super::actor::Place;
-use super::reading::{decoding, undecodable, Chunk, REREAD_BYTES};
+use super::reading::{decoding, undecodable, Chunk};
 use super::{Shares, WRITE_TIMEOUT};
 use crate::partition::{AppendItem, AppendKey, AppendResult, AppendTicket};
 use klamm_engine::metadata::change::Change;
@@ -79,13 +79,7 @@ impl Place {
             return Err(ErrorCode::LeaderNotAvailable.into());
         };
         let chunk = match config.copies_records {
-            true => {
-                self.reread(
-                    failures[0].0,
-                    (failures.len() * REREAD_BYTES).min(self.scan_bytes()),
-                )
-                .await?
-            }
+            true => self.reread(failures[0].0, failures.len()).await?,
             false => None,
         };
         let end = match &chunk {

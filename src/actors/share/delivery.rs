@@ -15,7 +15,7 @@ use tokio::time::sleep;
 
 use super::actor::{Acknowledge, Confirmation, Place, ShareActor};
 use super::demand::{Familiarity, Filling, Order};
-use super::reading::{Cache, Chunk, ScanRules, REREAD_BYTES};
+use super::reading::{Cache, Chunk, ScanRules};
 use super::store::Writer;
 use klamm_engine::share::{Counts, SharePartition};
 use klamm_model::{lock, Now, Offset, Refusal, Uptime};
@@ -204,16 +204,14 @@ impl Delivery {
     }
 
     fn reread(&mut self, offset: Offset, records: usize, context: &mut ActorContext) {
-        let bytes = match self.core.is_delivering_by_time() {
-            true => REREAD_BYTES,
-            false => records
-                .saturating_mul(REREAD_BYTES)
-                .min(self.place.scan_bytes()),
+        let records = match self.core.is_delivering_by_time() {
+            true => 1,
+            false => records,
         };
         let place = self.place.clone();
         self.read(
             context,
-            async move { place.reread(offset, bytes).await },
+            async move { place.reread(offset, records).await },
             |_, chunk| chunk,
         );
     }

@@ -171,7 +171,7 @@ impl Shares {
         }
     }
 
-    /// Of all share-partitions since the node has started.
+    /// How many records have failed or been lost on this node since it started.
     pub fn counts(&self) -> Counts {
         *lock(&self.counts)
     }

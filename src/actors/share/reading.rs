@@ -21,7 +21,7 @@ use klamm_remote::RECORDS_BYTES_MAX;
 /// The size of a read for new records, unless the node has many share-partitions.
 const SCAN_BYTES_MAX: usize = 2 << 20;
 /// The size of a read for records that have waited.
-pub(super) const REREAD_BYTES: usize = 32 << 10;
+const REREAD_BYTES: usize = 32 << 10;
 const CHUNKS_MAX: usize = 4;
 /// A century. The topic's own limit doesn't apply here, since it may have been lowered after a record was accepted.
 const DELAY_MS_MAX: i64 = 100 * 365 * 86_400_000;
@@ -175,8 +175,9 @@ impl Place {
         }
     }
 
-    /// Reads the batch with this offset again. `None` if it is deleted.
-    pub async fn reread(&self, offset: Offset, bytes_max: usize) -> Result<Option<Chunk>, Refusal> {
+    /// Reads the batch with this offset again, and more of the log if several records are needed. `None` if it is deleted.
+    pub async fn reread(&self, offset: Offset, records: usize) -> Result<Option<Chunk>, Refusal> {
+        let bytes_max = records.saturating_mul(REREAD_BYTES).min(self.scan_bytes());
         match self
             .read(|| Read {
                 bytes_max,
@@ -191,7 +192,7 @@ impl Place {
     }
 
     /// The size of a read that is followed by others in order.
-    pub fn scan_bytes(&self) -> usize {
+    fn scan_bytes(&self) -> usize {
         let share = CACHE_BYTES / CHUNKS_MAX / (lock(&self.shares.running).len() + 1);
         share.clamp(REREAD_BYTES, SCAN_BYTES_MAX)
     }
