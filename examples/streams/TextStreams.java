@@ -84,6 +84,10 @@ public class TextStreams {
         config.put(StreamsConfig.STATESTORE_CACHE_MAX_BYTES_CONFIG, 0);
         // With the default of 100 ms, a kill would often come between two transactions.
         config.put(StreamsConfig.COMMIT_INTERVAL_MS_CONFIG, 1000);
+        if ("streams".equals(System.getenv("GROUP_PROTOCOL"))) {
+            config.put(StreamsConfig.GROUP_PROTOCOL_CONFIG, "streams");
+            return config;
+        }
         // The tasks of a killed instance move after this time. The default is 45 s.
         config.put(ConsumerConfig.SESSION_TIMEOUT_MS_CONFIG, 6000);
         config.put(ConsumerConfig.HEARTBEAT_INTERVAL_MS_CONFIG, 1000);

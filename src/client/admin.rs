@@ -16,6 +16,7 @@ mod queues;
 mod quotas;
 mod remote;
 mod roles;
+mod streams_groups;
 mod tokens;
 mod topics;
 mod transactions;

@@ -224,6 +224,7 @@ impl Connection {
         let request = api_versions::Request {
             client_software_name: "klamm-rust".into(),
             client_software_version: env!("CARGO_PKG_VERSION").into(),
+            ..Default::default()
         };
         let permit = self.permit().await?;
         let deadline = Instant::now() + self.request_timeout;

@@ -1,4 +1,4 @@
-//! All error codes of Kafka 4.3, and one of Klamm's own.
+//! All error codes of Kafka 4.4, and one of Klamm's own.
 
 use std::fmt;
 
@@ -193,6 +193,9 @@ error_codes! {
     StreamsInvalidTopologyEpoch = 131, "STREAMS_INVALID_TOPOLOGY_EPOCH", Final;
     StreamsTopologyFenced = 132, "STREAMS_TOPOLOGY_FENCED", Final;
     ShareSessionLimitReached = 133, "SHARE_SESSION_LIMIT_REACHED", Retriable;
+    GroupDeletionFailed = 134, "GROUP_DELETION_FAILED", Final;
+    StreamsTopologyDescriptionUpdateFailed = 135, "STREAMS_TOPOLOGY_DESCRIPTION_UPDATE_FAILED", Final;
+    ControllerIdNotRegistered = 136, "CONTROLLER_ID_NOT_REGISTERED", Final;
     /// Klamm's own: the partition's next offset isn't the one that the batch expects.
     UnexpectedOffset = 1000, "UNEXPECTED_OFFSET", Final;
 }

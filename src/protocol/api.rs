@@ -281,7 +281,7 @@ apis! {
         needs Rules("Describe Cluster to see all groups, otherwise Describe Group");
     SaslHandshake = 17, sasl_handshake, message_pack 0..=0, kafka 0..=1, advertised from 0, flexible from 2,
         needs Nothing;
-    ApiVersions = 18, api_versions, message_pack 0..=0, kafka 0..=4, advertised from 0, flexible from 3,
+    ApiVersions = 18, api_versions, message_pack 0..=0, kafka 0..=5, advertised from 0, flexible from 3,
         needs Nothing;
     CreateTopics = 19, create_topics, message_pack 0..=0, kafka 2..=7, advertised from 2, flexible from 5,
         needs Rules("Create Cluster or Create Topic; to see the configs DescribeConfigs Topic");
@@ -301,7 +301,7 @@ apis! {
         needs Each(TransactionalId, Write);
     WriteTxnMarkers = 27, write_txn_markers, message_pack 0..=0, kafka 1..=2, advertised from 1, flexible from 1,
         needs Rules("Alter Cluster or ClusterAction Cluster");
-    TxnOffsetCommit = 28, txn_offset_commit, message_pack 0..=0, kafka 0..=5, advertised from 0, flexible from 3,
+    TxnOffsetCommit = 28, txn_offset_commit, message_pack 0..=0, kafka 0..=6, advertised from 0, flexible from 3,
         needs Rules("Write TransactionalId, Read Group, Read Topic");
     DescribeAcls = 29, describe_acls, message_pack 0..=0, kafka 1..=3, advertised from 1, flexible from 2,
         needs Cluster(Describe);
@@ -321,7 +321,15 @@ apis! {
         needs Nothing;
     CreatePartitions = 37, create_partitions, message_pack 0..=0, kafka 0..=3, advertised from 0, flexible from 2,
         needs Each(Topic, Alter);
-    DeleteGroups = 42, delete_groups, message_pack 0..=0, kafka 0..=2, advertised from 0, flexible from 2,
+    CreateDelegationToken = 38, create_delegation_token, message_pack 0..=0, kafka 1..=3, advertised from 1, flexible from 2,
+        needs Nothing;
+    RenewDelegationToken = 39, renew_delegation_token, message_pack 0..=0, kafka 1..=2, advertised from 1, flexible from 2,
+        needs Nothing;
+    ExpireDelegationToken = 40, expire_delegation_token, message_pack 0..=0, kafka 1..=2, advertised from 1, flexible from 2,
+        needs Nothing;
+    DescribeDelegationToken = 41, describe_delegation_token, message_pack 0..=0, kafka 1..=3, advertised from 1, flexible from 2,
+        needs Nothing;
+    DeleteGroups = 42, delete_groups, message_pack 0..=0, kafka 0..=3, advertised from 0, flexible from 2,
         needs Each(Group, Delete);
     ElectLeaders = 43, elect_leaders, message_pack 0..=0, kafka 0..=2, advertised from 0, flexible from 2,
         needs Cluster(Alter);
@@ -359,6 +367,10 @@ apis! {
         needs Rules("Read Group, Describe Topic");
     ConsumerGroupDescribe = 69, consumer_group_describe, message_pack 0..=0, kafka 0..=1, advertised from 0, flexible from 0,
         needs Rules("Describe Group, and Describe Topic for all assigned topics");
+    GetTelemetrySubscriptions = 71, get_telemetry_subscriptions, message_pack 0..=0, kafka 0..=0, advertised from 0, flexible from 0,
+        needs Nothing;
+    PushTelemetry = 72, push_telemetry, message_pack 0..=0, kafka 0..=0, advertised from 0, flexible from 0,
+        needs Nothing;
     ListConfigResources = 74, list_config_resources, message_pack 0..=0, kafka 0..=1, advertised from 0, flexible from 0,
         needs Cluster(DescribeConfigs);
     DescribeTopicPartitions = 75, describe_topic_partitions, message_pack 0..=0, kafka 0..=0, advertised from 0, flexible from 0,
@@ -375,12 +387,18 @@ apis! {
         needs Cluster(Alter);
     RemoveRaftVoter = 81, remove_raft_voter, message_pack 0..=0, kafka 0..=0, advertised from 0, flexible from 0,
         needs Cluster(Alter);
+    StreamsGroupHeartbeat = 88, streams_group_heartbeat, message_pack 0..=0, kafka 0..=1, advertised from 0, flexible from 0,
+        needs Rules("Read Group, Describe Topic; for missing internal topics Create Cluster or Create Topic");
+    StreamsGroupDescribe = 89, streams_group_describe, message_pack 0..=0, kafka 0..=1, advertised from 0, flexible from 0,
+        needs Rules("Describe Group, and Describe Topic for all topics of its topology");
     DescribeShareGroupOffsets = 90, describe_share_group_offsets, message_pack 0..=0, kafka 0..=1, advertised from 0, flexible from 0,
         needs Rules("Describe Group, Describe Topic");
     AlterShareGroupOffsets = 91, alter_share_group_offsets, message_pack 0..=0, kafka 0..=0, advertised from 0, flexible from 0,
         needs Rules("Read Group, Read Topic");
     DeleteShareGroupOffsets = 92, delete_share_group_offsets, message_pack 0..=0, kafka 0..=0, advertised from 0, flexible from 0,
         needs Rules("Delete Group, Read Topic");
+    UnregisterController = 94, unregister_controller, message_pack 0..=0, kafka 0..=0, advertised from 0, flexible from 0,
+        needs Cluster(Alter);
     DescribeActors = 1000, describe_actors, message_pack 0..=0,
         needs Cluster(Describe);
     #[cfg(feature = "chaos")]
@@ -426,4 +444,6 @@ apis! {
         needs Cluster(Alter);
     Restore = 1021, restore, message_pack 0..=0,
         needs Cluster(Alter);
+    DescribeClientMetrics = 1022, describe_client_metrics, message_pack 0..=0,
+        needs Cluster(Describe);
 }

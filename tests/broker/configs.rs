@@ -50,7 +50,7 @@ fn by_name(described: DescribeConfigsResult) -> BTreeMap<String, DescribeConfigs
 }
 
 /// Changes one config, and returns the result.
-fn alter(
+pub fn alter(
     wire: &mut Wire,
     resource: (i8, &str),
     name: &str,
@@ -183,7 +183,7 @@ fn a_broker_describes_its_settings_under_kafkas_names() {
 }
 
 #[test]
-fn configs_of_groups_and_loggers_can_be_set_but_not_those_of_client_metrics() {
+fn configs_of_groups_loggers_and_client_metrics_can_be_set() {
     let broker = Setup::new().start();
     let mut wire = broker.connect_kafka();
     let cases = [
@@ -200,11 +200,7 @@ fn configs_of_groups_and_loggers_can_be_set_but_not_those_of_client_metrics() {
         assert_eq!(described[name].value.as_deref(), Some(value));
         assert_eq!(alter(&mut wire, resource, name, None).0, ErrorCode::None);
         let (code, message) = alter(&mut wire, resource, name, Some(value));
-        assert_eq!(
-            code.is_ok(),
-            resource.0 != RESOURCE_CLIENT_METRICS,
-            "{name}: {message}"
-        );
+        assert!(code.is_ok(), "{name}: {message}");
         let (code, message) = alter(&mut wire, resource, "no.such", Some("1"));
         assert!(!code.is_ok() && message.contains("no.such"), "{message}");
     }

@@ -130,6 +130,7 @@ fn frames_may_be_larger_after_the_greeting() {
     greeted.call::<api_versions::Api>(&api_versions::Request {
         client_software_name: name,
         client_software_version: String::new(),
+        ..Default::default()
     });
 }
 

@@ -79,6 +79,7 @@ fn each_version_of_api_versions_and_metadata_is_answered() {
         let request = api_versions::Request {
             client_software_name: "tests".into(),
             client_software_version: "1".into(),
+            ..Default::default()
         };
         wire.send_bytes(&kafka_frame::<api_versions::Api>(version, 5, &request))
             .unwrap();

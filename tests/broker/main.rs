@@ -8,6 +8,7 @@ mod client_load;
 mod load;
 
 mod admin;
+mod client_metrics;
 mod config_and_start;
 mod configs;
 mod crash;
@@ -38,6 +39,7 @@ mod service;
 mod sleep;
 mod slow_readers;
 mod stop;
+mod streams_groups;
 mod transaction_offsets;
 
 mod chaos;

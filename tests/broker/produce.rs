@@ -3,7 +3,7 @@
 use klamm::model::{ErrorCode, LeaderEpoch, Offset, Timestamp};
 use klamm::protocol::produce as api;
 use klamm::record::{BatchBuilder, BatchHeader, Codec, ProducerStamp};
-use klamm_harness::batches::{batch, records, split, timed};
+use klamm_harness::batches::{batch, compressed, records, split, timed};
 use klamm_harness::requests::{produce_request, ACKS_ALL};
 use klamm_harness::rng::noise;
 use klamm_harness::{Setup, ENCODINGS};
@@ -247,5 +247,23 @@ fn acks_that_mean_nothing_are_refused() {
         let refused = wire.produce("orders", 0, 2, batch(&["a"]));
         assert_eq!(refused.error_code, ErrorCode::InvalidRequiredAcks);
         assert!(wire.read_all("orders", 0).is_empty());
+    }
+}
+
+#[test]
+fn each_record_of_a_compressed_batch_can_be_limited() {
+    let broker = Setup::new().start();
+    let mut wire = broker.connect_kafka();
+    wire.create_topic("orders", 1, &[("max.decompressed.message.bytes", "1000")]);
+    for (sizes, codec, expected) in [
+        ([900, 900], Codec::Zstd, ErrorCode::None),
+        ([1, 1_000], Codec::Zstd, ErrorCode::InvalidRecord),
+        ([1, 1_000], Codec::None, ErrorCode::None),
+    ] {
+        let sent = compressed(&sizes.map(|size| vec![0; size]), codec, ProducerStamp::NONE);
+        assert_eq!(
+            wire.produce("orders", 0, ACKS_ALL, sent).error_code,
+            expected
+        );
     }
 }

@@ -1,13 +1,13 @@
 //! TxnOffsetCommit in its versions, and what OffsetFetch tells meanwhile. `tests/scripts` has the rules of groups.
 
-use klamm::model::{ErrorCode, Offset, Outcome, ProducerIdentity};
+use klamm::model::{ErrorCode, Offset, Outcome, ProducerIdentity, TopicId};
 use klamm::protocol::find_coordinator::{KEY_GROUP, KEY_TRANSACTION};
 use klamm::protocol::offset_fetch::{OffsetFetchRequestGroup, OffsetFetchRequestTopic};
 use klamm::protocol::txn_offset_commit::{
     TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
 };
 use klamm::protocol::{
-    add_offsets_to_txn, end_txn, find_coordinator, init_producer_id, offset_fetch,
+    add_offsets_to_txn, end_txn, find_coordinator, init_producer_id, metadata, offset_fetch,
     txn_offset_commit,
 };
 use klamm_harness::wire::Wire;
@@ -78,6 +78,7 @@ fn commit(wire: &mut Wire, version: i16, producer: ProducerIdentity, offset: i64
         topics: vec![TxnOffsetCommitRequestTopic {
             name: NAME.into(),
             partitions: vec![partition(1), partition(0)],
+            ..Default::default()
         }],
         ..Default::default()
     };
@@ -171,4 +172,42 @@ fn before_version_5_the_producer_has_to_add_the_group() {
     assert_eq!(fetch(&mut wire)[1], UNSTABLE);
     end(&mut wire, 1, producer, Outcome::Abort);
     expect_offset(&mut wire, -1);
+}
+
+#[test]
+fn version_6_has_topic_ids_and_tells_that_a_group_is_missing() {
+    let setup = setup();
+    let (_broker, mut wire, producer) = start(&setup);
+    let topics = wire
+        .call::<metadata::Api>(&metadata::Request {
+            topics: None,
+            ..Default::default()
+        })
+        .topics;
+    let id = topics.iter().find(|it| !it.is_internal).unwrap().topic_id;
+    for (version, topic_id, generation_id, expected) in [
+        (5, id, 3, ErrorCode::IllegalGeneration),
+        (6, id, 3, ErrorCode::GroupIdNotFound),
+        (6, TopicId::random(), -1, ErrorCode::UnknownTopicId),
+        (6, id, -1, ErrorCode::None),
+    ] {
+        let topic = TxnOffsetCommitRequestTopic {
+            name: NAME.into(),
+            topic_id,
+            partitions: vec![Default::default()],
+        };
+        let request = txn_offset_commit::Request {
+            transactional_id: NAME.into(),
+            group_id: NAME.into(),
+            producer_id: producer.id,
+            producer_epoch: producer.epoch,
+            generation_id,
+            topics: vec![topic],
+            ..Default::default()
+        };
+        let answer = ask::<txn_offset_commit::Api>(&mut wire, version, &request);
+        assert_eq!(answer.topics[0].partitions[0].error_code, expected);
+    }
+    end(&mut wire, 5, producer, Outcome::Commit);
+    expect_offset(&mut wire, 0);
 }

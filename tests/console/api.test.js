@@ -99,7 +99,7 @@ test("every node applies the caller's ACLs, and the audit names the caller", asy
   for (const [path, body] of [
     ['/topic?name=hidden'], ['/bucket?topic=hidden'], ['/topic?name=missing'], ['/history?seconds=60'], ['/history?seconds=60&topic=hidden'],
     ['/record?topic=hidden&partition=0&offset=0'], ['/group?name=hidden-group'], ['/group/history?name=hidden-group&seconds=60'],
-    ['/actors'], ['/traces'], ['/users'], ['/acls'], ['/denials'], ['/quotas'], ['/connectors'],
+    ['/actors'], ['/traces'], ['/clients'], ['/users'], ['/acls'], ['/denials'], ['/quotas'], ['/connectors'],
     ['/records/search', { topic: 'hidden' }], ['/records/export', { topic: 'hidden' }],
     ['/record/produce', { topic: 'open', value: 'x' }], ['/topic/create', { name: 'other' }], ['/topic/delete', { name: 'open' }],
     ['/topic/alter', { name: 'open', partitions: 2 }], ['/group/delete', { name: 'hidden-group' }],

@@ -154,6 +154,7 @@ impl RawProducer {
                     committed_offset: Offset(offset),
                     ..Default::default()
                 }],
+                ..Default::default()
             }],
             ..Default::default()
         };

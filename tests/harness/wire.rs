@@ -189,6 +189,7 @@ pub fn greeting() -> api_versions::Request {
     api_versions::Request {
         client_software_name: "tests".into(),
         client_software_version: "1".into(),
+        ..Default::default()
     }
 }
 
@@ -203,12 +204,17 @@ pub fn frame<A: Api>(correlation_id: i32, request: &A::Request) -> Bytes {
     encode_request::<A>(&header, request).unwrap().to_bytes()
 }
 
-/// The version that is used on the Kafka listener: the last one in which topics have names.
+/// The version that is used on the Kafka listener: the last one of Kafka 4.3 in which topics have names.
 fn version<A: Api>() -> i16 {
     let versions = A::KEY
         .kafka_versions()
         .expect("the Kafka listener has the API");
-    (*versions.end()).min(12)
+    match A::KEY {
+        ApiKey::ApiVersions => 4,
+        ApiKey::DeleteGroups => 2,
+        ApiKey::TxnOffsetCommit => 5,
+        _ => (*versions.end()).min(12),
+    }
 }
 
 /// A request in Kafka's encoding, its length in front.

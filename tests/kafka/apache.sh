@@ -33,6 +33,14 @@ bring_kafka() {
     fill_once "$kafka_lib" copy_kafkas_jars
 }
 
+# with_newest_kafka COMMAND…: runs it with the release whose protocol Klamm speaks, which the benchmarks use too.
+with_newest_kafka() (
+    kafka_pom=benches/pom.xml class_archive=/nonexistent
+    . tests/kafka/apache.sh
+    bring_kafka || exit
+    "$@"
+)
+
 copy_kafkas_jars() {
     mvn -q -B -f "$kafka_pom" dependency:copy-dependencies -DoutputDirectory="$1"
 }

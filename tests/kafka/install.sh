@@ -37,6 +37,7 @@ unless() {
 }
 
 unless java_lacks "Kafka's own tools" bring_kafka
+unless java_lacks "Kafka's newest tools" with_newest_kafka true
 unless node_lacks 'libraries of Node.js' fill_once "$node_dir" install_npm $libraries
 unless python_lacks 'libraries of Python' fill_once "$python_dir" install_python
 unless go_lacks 'libraries of Go' fill_once "$go_dir" build_go

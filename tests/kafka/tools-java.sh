@@ -69,7 +69,7 @@ check_kafkas_tools() {
     java_check BrokerApiVersionsCommand 'shows the APIs of docs/reference/kafka.md, with a usable version of each' api_versions
     java_check LogDirsCommand "shows the size of each partition" log_dirs
     java_check ReassignPartitionsCommand "accepts the broker's log directory in a plan, and reports an error for another one" replica_log_dirs
-    java_check FeatureCommand 'describes the features, with transaction.version 2, accepts their present levels, and reports errors for others' features
+    with_newest_kafka java_check FeatureCommand 'describes the features, with transaction.version 2, accepts their present levels, and reports errors for others' features
     java_check MetadataQuorumCommand "reports that a voter with another directory ID can't be removed" unknown_voter
     java_check AclCommand 'reports that there is no authorizer' acls
     java_check ConfigCommand 'sets, describes and deletes quotas of users, clients and addresses, and their defaults' quotas
@@ -339,12 +339,12 @@ replica_log_dirs() {
 }
 
 features() {
-    at FeatureCommand describe | says '^Feature: metadata.version .*FinalizedVersionLevel: 4.3-IV0 ' \
+    at FeatureCommand describe | says '^Feature: metadata.version .*FinalizedVersionLevel: 4.4-IV2 ' \
         '^Feature: group.version .*FinalizedVersionLevel: 1 ' '^Feature: transaction.version .*FinalizedVersionLevel: 2 ' \
         '^Feature: klamm.metadata.version '
-    fails at FeatureCommand upgrade --release-version 4.3 --dry-run | says 'Local controller 1 does not support this feature'
-    at FeatureCommand upgrade --feature metadata.version=30 --feature group.version=1 |
-        says '^group.version was upgraded to 1\.$' '^metadata.version was upgraded to 30\.$'
+    at FeatureCommand upgrade --release-version 4.4 --dry-run | says '^streams.version can be upgraded to 1'
+    at FeatureCommand upgrade --feature metadata.version=33 --feature group.version=1 |
+        says '^group.version was upgraded to 1\.$' '^metadata.version was upgraded to 33\.$'
     fails at FeatureCommand downgrade --feature group.version=0 | says '^Could not downgrade group.version to 0\.' \
         'Local controller 1 only supports versions 1'
 }

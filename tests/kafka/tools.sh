@@ -110,6 +110,8 @@ all_batches_are() {
 . tests/kafka/tools-metrics.sh
 . tests/kafka/tools-mirror.sh
 . tests/kafka/tools-queues.sh
+. tests/kafka/tools-streams.sh
+. tests/kafka/tools-client-metrics.sh
 . tests/kafka/tools-steady.sh
 . tests/kafka/tools-transactions.sh
 . tests/kafka/tools-security.sh
@@ -156,6 +158,12 @@ tools_and_kcat() {
     fi
 }
 
+metrics_and_streams() {
+    [ -n "$java_reason" ] || with_newest_kafka check_streams_groups
+    check_client_metrics
+    check_metrics
+}
+
 libraries_and_cluster() {
     [ -n "$java_reason" ] || check_mirror_maker
     check_libraries
@@ -174,7 +182,7 @@ fi
 tools=$!
 (beside others libraries_and_cluster) &
 others=$!
-(beside metrics check_metrics) &
+(beside metrics metrics_and_streams) &
 metrics=$!
 (beside transactions check_transactions) &
 transactions=$!

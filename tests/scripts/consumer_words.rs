@@ -135,6 +135,7 @@ impl Topics {
             ConsumerRecord::Current(id, Some(current)) => {
                 format!("{id} is {}", self.show_current(current))
             }
+            ConsumerRecord::Topology(topology) => format!("{topology:?}"),
             ConsumerRecord::Regex(regex, None) => format!("/{regex}/ is forgotten"),
             ConsumerRecord::Regex(regex, Some(resolved)) => {
                 let topics: Vec<&str> = resolved.topics.iter().map(|name| &**name).collect();

@@ -23,6 +23,7 @@ pub fn show(answer: &Answer, topics: &Topics) -> String {
             None => format!("epoch {}", beat.epoch),
             Some(assigned) => format!("epoch {} [{}]", beat.epoch, topics.show(assigned)),
         },
+        Answer::StreamsHeartbeat(answer) => format!("{answer:?}"),
         Answer::ConsumersDescribed(Err(code)) => code.to_string(),
         Answer::ConsumersDescribed(Ok(group)) => topics.show_described(group),
         Answer::Topics(topics) => {
@@ -35,6 +36,7 @@ pub fn show(answer: &Answer, topics: &Topics) -> String {
                     GroupProtocol::Classic => "",
                     GroupProtocol::Consumer => " of consumers",
                     GroupProtocol::Share => " of share consumers",
+                    GroupProtocol::Streams => " of streams",
                 };
                 format!("{} {:?} {}{protocol}", g.group, g.protocol_type, g.state)
             });
@@ -107,7 +109,9 @@ fn show_group(group: &DescribedGroup) -> String {
 
 pub fn show_record(record: &GroupRecord, topics: &Topics) -> String {
     match record {
-        GroupRecord::Consumer { group, record } | GroupRecord::Share { group, record } => {
+        GroupRecord::Consumer { group, record }
+        | GroupRecord::Share { group, record }
+        | GroupRecord::Streams { group, record } => {
             format!("{group} {}", topics.show_record(record))
         }
         GroupRecord::Offset {

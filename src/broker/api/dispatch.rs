@@ -11,7 +11,7 @@ use tokio::time::timeout;
 use super::refusals::{lacks_refusal, refused};
 use super::response_memory::{ResponseBudget, ResponseHold};
 use super::*;
-use crate::queues;
+use crate::access::delegation_tokens;
 use klamm_model::Resource;
 use klamm_protocol::api::Needs;
 use klamm_protocol::{ApiKey, Request, Response};
@@ -111,6 +111,7 @@ handlers! {
     ConsumerGroupDescribe => groups::consumer_group_describe(coordinators),
     ConsumerGroupHeartbeat => groups::consumer_group_heartbeat(coordinators),
     CreateAcls => access::create_acls(cluster),
+    CreateDelegationToken => delegation_tokens::create_delegation_token,
     CreatePartitions => topics::create_partitions,
     CreateToken => access::create_token(cluster),
     CreateTopics => topics::create_topics,
@@ -122,9 +123,11 @@ handlers! {
     DescribeAcls => access::describe_acls(security),
     DescribeActors => cluster::describe_actors(registry),
     DescribeBalance => cluster::describe_balance(cluster),
+    DescribeClientMetrics => client_metrics::describe_client_metrics(activity),
     DescribeClientQuotas => quotas::describe_client_quotas(cluster),
     DescribeCluster => cluster::describe_cluster(cluster),
     DescribeConfigs => configs::describe_configs(replicas),
+    DescribeDelegationToken => delegation_tokens::describe_delegation_token,
     DescribeGroupHistory => activity::describe_group_history(activity),
     DescribeGroups => groups::describe_groups(coordinators),
     DescribeHistory => activity::describe_history,
@@ -142,8 +145,10 @@ handlers! {
     DescribeUserScramCredentials => access::describe_user_scram_credentials(security),
     ElectLeaders => replicas::elect_leaders(cluster),
     EndTxn => transactions::end_txn(coordinators),
+    ExpireDelegationToken => delegation_tokens::expire_delegation_token,
     ExplainAccess => access::explain_access(security),
     FindCoordinator => groups::find_coordinator,
+    GetTelemetrySubscriptions => client_metrics::get_telemetry_subscriptions,
     Heartbeat => groups::heartbeat(coordinators),
     IncrementalAlterConfigs => configs::incremental_alter_configs(cluster),
     InitProducerId => transactions::init_producer_id(coordinators),
@@ -162,17 +167,22 @@ handlers! {
     OffsetDelete => groups::offset_delete(coordinators),
     OffsetFetch => groups::offset_fetch(coordinators),
     OffsetForLeaderEpoch => records::offset_for_leader_epoch(replicas),
+    PushTelemetry => client_metrics::push_telemetry,
     ReadmitVoter => cluster::readmit_voter(cluster),
     RemoveRaftVoter => cluster::remove_raft_voter(cluster),
+    RenewDelegationToken => delegation_tokens::renew_delegation_token,
     Restore => remote::restore(replicas),
     RevokeTokens => access::revoke_tokens(cluster),
     ShareAcknowledge => queues::share_acknowledge(coordinators),
     ShareGroupDescribe => queues::share_group_describe(coordinators),
     ShareGroupHeartbeat => queues::share_group_heartbeat,
     StartBackup => remote::start_backup(replicas),
+    StreamsGroupDescribe => groups::streams_group_describe(coordinators),
+    StreamsGroupHeartbeat => groups::streams_group_heartbeat,
     SyncGroup => groups::sync_group(coordinators),
     TxnOffsetCommit => transactions::txn_offset_commit(coordinators),
     UnregisterBroker => cluster::unregister_broker(cluster),
+    UnregisterController => cluster::unregister_controller(cluster),
     UpdateFeatures => cluster::update_features(cluster),
     VerifyLog => cluster::verify_log(replicas),
     WriteTxnMarkers => transactions::write_txn_markers,

@@ -9,6 +9,7 @@
 mod access;
 pub mod activity;
 mod changes;
+pub mod client_metrics;
 mod cluster;
 mod configs;
 mod context;

@@ -10,11 +10,12 @@ use klamm_protocol::api::Needs;
 use klamm_protocol::{
     add_raft_voter, alter_client_quotas, alter_partition_reassignments, alter_replica_log_dirs,
     alter_roles, alter_user_scram_credentials, create_acls, delete_acls, describe_acls,
-    describe_balance, describe_client_quotas, describe_integrity, describe_log_dirs,
-    describe_quorum, describe_roles, describe_traces, describe_user_scram_credentials,
-    inspect_actors, list_config_resources, list_denials, list_partition_reassignments,
-    readmit_voter, remove_raft_voter, restore, revoke_tokens, start_backup, unregister_broker,
-    update_features, verify_log, ApiKey, Request, Response,
+    describe_balance, describe_client_metrics, describe_client_quotas, describe_integrity,
+    describe_log_dirs, describe_quorum, describe_roles, describe_traces,
+    describe_user_scram_credentials, inspect_actors, list_config_resources, list_denials,
+    list_partition_reassignments, readmit_voter, remove_raft_voter, restore, revoke_tokens,
+    start_backup, unregister_broker, unregister_controller, update_features, verify_log, ApiKey,
+    Request, Response,
 };
 
 /// The most parts of a response that repeat the message, which is much larger than a part of the request.
@@ -74,6 +75,7 @@ refusals! { |error|
     // It has no place for an error. A broker always has actors, so this can't be mistaken for an answer.
     DescribeActors(_) => Default::default(),
     DescribeBalance(_) => with_error!(error.next(), describe_balance::Response),
+    DescribeClientMetrics(_) => with_error!(error.next(), describe_client_metrics::Response),
     DescribeClientQuotas(_) => with_error!(error.next(), describe_client_quotas::Response, entries: None),
     DescribeLogDirs(_) => describe_log_dirs::Response {
         error_code: error.refusal.code,
@@ -101,6 +103,7 @@ refusals! { |error|
     RemoveRaftVoter(_) => with_error!(error.next(), remove_raft_voter::Response),
     RevokeTokens(_) => with_error!(error.next(), revoke_tokens::Response),
     UnregisterBroker(_) => with_error!(error.next(), unregister_broker::Response),
+    UnregisterController(_) => with_error!(error.next(), unregister_controller::Response),
     UpdateFeatures(_) => with_error!(error.next(), update_features::Response),
 }
 

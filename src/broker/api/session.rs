@@ -1,6 +1,6 @@
 //! The client of a connection, and the limits for its responses.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::net::IpAddr;
 use std::rc::Rc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -10,6 +10,7 @@ use std::time::Instant;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::CancellationToken;
 
+use crate::client_metrics::push_telemetry::NextPush;
 use crate::produce::UnconfirmedBatches;
 use crate::queues::sessions::ConnectionShareSessions;
 use crate::transactions::temporary_ids::TemporaryIds;
@@ -39,6 +40,7 @@ pub struct Session {
     pub(crate) unconfirmed: Rc<UnconfirmedBatches>,
     pub(crate) temporary_ids: Rc<TemporaryIds>,
     pub(crate) share_sessions: Rc<ConnectionShareSessions>,
+    pub(crate) next_push: Rc<Cell<NextPush>>,
     pub(crate) connection: ConnectionId,
     client: Rc<Client>,
     stopping: Rc<CancellationToken>,
@@ -58,6 +60,7 @@ struct Client {
     id: RefCell<Arc<str>>,
     /// The name of its library, from ApiVersions. Empty if it hasn't sent one.
     software: RefCell<Arc<str>>,
+    software_version: RefCell<Arc<str>>,
     throttle: Rc<Throttle>,
 }
 
@@ -79,12 +82,14 @@ impl Session {
             fetch_bytes_max,
             fetch_session: Rc::new(ConnectionFetchSession::new(&context.replicas)),
             unconfirmed: Rc::default(),
+            next_push: Rc::default(),
             share_sessions: Rc::new(ConnectionShareSessions::new(&context.coordinators)),
             temporary_ids: Rc::new(TemporaryIds::new(&context.coordinators)),
             connection: ConnectionId(CONNECTIONS.fetch_add(1, Relaxed)),
             client: Rc::new(Client {
                 id: RefCell::default(),
                 software: RefCell::default(),
+                software_version: RefCell::default(),
                 throttle: Rc::new(Throttle::new(security)),
             }),
             stopping: Rc::new(context.stopping.child_token()),
@@ -169,7 +174,12 @@ impl Session {
         self.client.software.borrow().clone()
     }
 
-    pub(crate) fn set_client_software(&self, name: &str) {
+    pub(crate) fn client_software_version(&self) -> Arc<str> {
+        self.client.software_version.borrow().clone()
+    }
+
+    pub(crate) fn set_client_software(&self, name: &str, version: &str) {
+        self.client.software_version.replace(version.into());
         self.client.software.replace(name.into());
     }
 

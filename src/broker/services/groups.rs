@@ -128,6 +128,9 @@ async fn members_of(coordinators: &Coordinators, group: &ListedGroup) -> BTreeSe
         GroupProtocol::Classic => Request::Describe(group.group.clone()),
         GroupProtocol::Consumer => Request::DescribeConsumers(group.group.clone()),
         GroupProtocol::Share => Request::DescribeShare(group.group.clone()),
+        GroupProtocol::Streams => {
+            Request::DescribeStreams(group.group.clone(), coordinators.cluster.image())
+        }
     };
     match coordinators.groups.ask(&group.group.0, request).await {
         Ok(Answer::Described(Ok(it))) => it.members.into_iter().map(|it| it.member).collect(),

@@ -4,8 +4,8 @@ use super::{check_code, Admin};
 use crate::ClientError;
 use klamm_model::BrokerId;
 use klamm_protocol::{
-    describe_group_history, describe_history, describe_traces, describe_usage, inspect_actors,
-    list_lags,
+    describe_client_metrics, describe_group_history, describe_history, describe_traces,
+    describe_usage, inspect_actors, list_lags,
 };
 
 #[doc(hidden)]
@@ -92,5 +92,26 @@ impl Admin {
         let (code, message) = (response.error_code, response.error_message.take());
         check_code(format!("broker {broker}"), "DescribeTraces", code, message)?;
         Ok(response)
+    }
+
+    /// The clients that send their metrics to this broker, with the values of the one that has this instance id.
+    pub async fn describe_client_metrics(
+        &self,
+        broker: BrokerId,
+        instance_id: &str,
+    ) -> Result<Vec<describe_client_metrics::ClientReport>, ClientError> {
+        let request = describe_client_metrics::Request {
+            instance_id: instance_id.to_owned(),
+        };
+        let response = self
+            .call_broker::<describe_client_metrics::Api>(Some(broker), &request)
+            .await?;
+        check_code(
+            format!("broker {broker}"),
+            "DescribeClientMetrics",
+            response.error_code,
+            response.error_message,
+        )?;
+        Ok(response.clients)
     }
 }

@@ -7,7 +7,9 @@ use crate::ClientError;
 use klamm_model::{BrokerId, ErrorCode};
 use klamm_protocol::describe_configs::{RESOURCE_BROKER, RESOURCE_TOPIC};
 use klamm_protocol::incremental_alter_configs::AlterConfigOp;
-use klamm_protocol::list_config_resources::{RESOURCE_BROKER_LOGGER, RESOURCE_GROUP};
+use klamm_protocol::list_config_resources::{
+    RESOURCE_BROKER_LOGGER, RESOURCE_CLIENT_METRICS, RESOURCE_GROUP,
+};
 use klamm_protocol::{describe_configs, incremental_alter_configs};
 
 /// A topic or broker, as the owner of settings.
@@ -33,6 +35,8 @@ pub enum ConfigScope {
     Group(String),
     /// A broker's log levels, by their loggers. They last until it restarts.
     Loggers(BrokerId),
+    /// A subscription to client metrics (KIP-714), by its name. It exists while it has settings.
+    ClientMetrics(String),
 }
 
 impl From<&Resource> for ConfigScope {
@@ -51,6 +55,7 @@ impl fmt::Display for ConfigScope {
             ConfigScope::Broker(id) | ConfigScope::Loggers(id) => write!(f, "broker {id}"),
             ConfigScope::AllBrokers => write!(f, "all brokers"),
             ConfigScope::Group(id) => write!(f, "group {id}"),
+            ConfigScope::ClientMetrics(name) => write!(f, "subscription {name}"),
         }
     }
 }
@@ -62,6 +67,7 @@ impl ConfigScope {
             ConfigScope::Broker(id) => (RESOURCE_BROKER, id.to_string()),
             ConfigScope::AllBrokers => (RESOURCE_BROKER, String::new()),
             ConfigScope::Group(id) => (RESOURCE_GROUP, id.clone()),
+            ConfigScope::ClientMetrics(name) => (RESOURCE_CLIENT_METRICS, name.clone()),
             ConfigScope::Loggers(id) => (RESOURCE_BROKER_LOGGER, id.to_string()),
         }
     }

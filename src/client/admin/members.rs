@@ -1,4 +1,4 @@
-//! The members of a group, whether it uses the classic or the consumer protocol.
+//! The members of a group, whether it uses the classic, the consumer or the streams protocol.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -42,7 +42,7 @@ pub struct GroupMember {
 }
 
 impl Admin {
-    /// Describes a group of either protocol. `None` if it doesn't exist.
+    /// Describes any group but a share group. `None` if it doesn't exist.
     pub async fn group_members(&self, group: &str) -> Result<Option<GroupMembers>, ClientError> {
         let classic = self.describe_group(group).await?;
         match classic.error_code {
@@ -53,7 +53,7 @@ impl Admin {
         let consumers = self.describe_consumer_group(group).await?;
         match consumers.error_code {
             ErrorCode::None => Ok(Some(from_consumer_protocol(consumers))),
-            ErrorCode::GroupIdNotFound => Ok(None),
+            ErrorCode::GroupIdNotFound => self.streams_group_members(group).await,
             code => Err(refused(group, "ConsumerGroupDescribe", code)),
         }
     }

@@ -9,7 +9,11 @@ use klamm_protocol::{api_versions, codec, kafka};
 use klamm_protocol::{Answer, Api, ApiKey, EncodeError, Encoding, RequestHeader, Segments};
 
 /// The last versions in Kafka's encoding that name topics. Later ones have only ids, which not every cluster has.
-const BY_NAME: [(ApiKey, i16); 2] = [(ApiKey::Fetch, 12), (ApiKey::OffsetFetch, 9)];
+const BY_NAME: [(ApiKey, i16); 3] = [
+    (ApiKey::Fetch, 12),
+    (ApiKey::TxnOffsetCommit, 5),
+    (ApiKey::OffsetFetch, 9),
+];
 
 /// The versions of Metadata of Kafka 2.1 to 2.3, whose leader epochs may be outdated for good (KAFKA-9212). The one before
 /// them has none.

@@ -77,6 +77,7 @@ impl TransactionStamp {
             TxnOffsetCommitRequestTopic {
                 name: topic.name,
                 partitions: partitions.collect(),
+                ..Default::default()
             }
         });
         let request = txn_offset_commit::Request {

@@ -35,6 +35,7 @@ impl<T> GroupShard<T> {
             Request::ConsumerHeartbeat(heartbeat) | Request::ShareHeartbeat(heartbeat) => {
                 &heartbeat.group
             }
+            Request::StreamsHeartbeat(heartbeat) => &heartbeat.common.group,
             Request::ConfirmEmptyShare(group) => group,
             Request::Join(join) => &join.group,
             Request::Sync(sync) => &sync.group,
@@ -49,6 +50,7 @@ impl<T> GroupShard<T> {
                 check_heartbeat(heartbeat, &self.context.settings.consumer)
                     .and_then(|()| self.begin_share_group(&id))
             }
+            Request::StreamsHeartbeat(heartbeat) => self.begin_streams_group(heartbeat),
             Request::ConfirmEmptyShare(_) => self.begin_share_group(&id),
             _ if !self.consumers.contains_key(&id) => return Some((request, to)),
             Request::Join(join) => check_join(join, &self.context).map_err(Refusal::from),
@@ -162,7 +164,7 @@ impl<T> GroupShard<T> {
             .consumers_of(id)
             .filter(|it| it.protocol == protocol)
             .ok_or(ErrorCode::GroupIdNotFound)?;
-        Ok(consumers.describe(&self.context.settings.consumer))
+        Ok(consumers.describe(&self.context.settings.consumer, &self.context.image))
     }
 
     /// Deletes the group, on request or because nothing is left of it.

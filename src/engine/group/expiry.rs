@@ -6,7 +6,7 @@ use super::context::{after, Context, Timer};
 use super::offsets::forget;
 use super::rebalance::Group;
 use super::shard::GroupShard;
-use super::{GroupId, GroupState};
+use super::{GroupId, GroupProtocol, GroupState};
 use klamm_model::{Now, Timestamp};
 
 impl<T> GroupShard<T> {
@@ -24,7 +24,7 @@ impl<T> GroupShard<T> {
         let ids = Vec::from_iter(
             self.consumers
                 .keys()
-                .filter(|id| !self.is_share_group(id))
+                .filter(|id| !self.has_protocol(id, GroupProtocol::Share))
                 .cloned(),
         );
         for id in ids {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::consumer::{ConsumerHeartbeatAnswer, ConsumerHeartbeatRequest, DescribedConsumerGroup};
+use super::streams::{StreamsHeartbeatAnswer, StreamsHeartbeatRequest};
 use super::{GroupId, MemberId};
 use crate::coordinator::Transaction;
 use crate::metadata::MetadataImage;
@@ -34,6 +35,10 @@ pub enum Request {
     ConfirmEmptyShare(GroupId),
     /// ShareGroupDescribe, for one group.
     DescribeShare(GroupId),
+    /// A heartbeat of a member of a streams group.
+    StreamsHeartbeat(Box<StreamsHeartbeatRequest>),
+    /// Describes a streams group, whose topics are in this metadata.
+    DescribeStreams(GroupId, Arc<MetadataImage>),
     /// OffsetCommit or TxnOffsetCommit.
     Commit(CommitRequest),
     /// OffsetFetch, for one group.
@@ -62,6 +67,7 @@ impl Request {
             Request::ConsumerHeartbeat(_) | Request::ShareHeartbeat(_) => {
                 Answer::ConsumerHeartbeat(Err(refusal))
             }
+            Request::StreamsHeartbeat(_) => Answer::StreamsHeartbeat(Err(refusal)),
             Request::Join(join) => Answer::Join(JoinAnswer::refused(error, join.member.clone())),
             Request::Sync(_) => Answer::Sync(SyncAnswer::refused(error)),
             Request::Leave(_) => Answer::Leave(LeaveAnswer::refused(error)),
@@ -77,6 +83,8 @@ impl Request {
             Request::ConsumerHeartbeat(heartbeat) | Request::ShareHeartbeat(heartbeat) => {
                 Some(&heartbeat.image)
             }
+            Request::StreamsHeartbeat(heartbeat) => Some(&heartbeat.common.image),
+            Request::DescribeStreams(_, image) => Some(image),
             Request::Fetch(fetch) => Some(&fetch.image),
             _ => None,
         }
@@ -94,6 +102,8 @@ pub enum Answer {
     Leave(LeaveAnswer),
     /// To ConsumerHeartbeat and ShareHeartbeat.
     ConsumerHeartbeat(Result<ConsumerHeartbeatAnswer, Refusal>),
+    /// To [`Request::StreamsHeartbeat`].
+    StreamsHeartbeat(Result<StreamsHeartbeatAnswer, Refusal>),
     /// To Commit.
     Commit(CommitAnswer),
     /// To Fetch. If the member may not fetch, the answer is [`Answer::Code`].

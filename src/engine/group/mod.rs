@@ -1,7 +1,7 @@
 //! Group coordination: consumer groups share the partitions of topics and commit their offsets.
 //!
 //! This is the coordinator logic for one partition of `__consumer_offsets`. It implements [`Core`], so the common
-//! coordinator runtime runs it. It supports three protocols.
+//! coordinator runtime runs it. It supports four protocols.
 //!
 //! In the classic protocol, members join, one of them (the leader) computes the assignment, and the broker only relays
 //! the members' data. The broker therefore supports any protocol type: `consumer`, `connect` and others.
@@ -9,8 +9,8 @@
 //! In the consumer protocol (KIP-848), the broker computes the assignment, with the assignors in `assignor`. The code
 //! is in `consumer`. `dispatch` decides which protocol handles a request.
 //!
-//! A share group (KIP-932) is such a group with another assignor, and without revocation or offsets. `share` has the
-//! differences, and [`crate::share`] the states of its records.
+//! A share group (KIP-932) is such a group with another assignor, and without revocation or offsets. [`crate::share`] has
+//! the states of its records. A streams group (KIP-1071) is one that assigns tasks instead of partitions; see [`streams`].
 //!
 //! The states of a classic group:
 //!
@@ -46,12 +46,12 @@ mod member;
 mod messages;
 mod offsets;
 mod pending;
+mod protocols;
 mod rebalance;
 mod records;
 mod restored;
 mod settings;
 mod shard;
-mod share;
 mod state;
 mod static_member;
 mod stored;
@@ -62,6 +62,7 @@ mod tests;
 
 pub use assignor::Assignor;
 pub use committed::CommitKind;
+pub use consumer::streams;
 pub use consumer::{
     ClassicMember, ConsumerHeartbeatAnswer, ConsumerHeartbeatRequest, ConsumerRecord,
     ConsumerSettings, CurrentAssignment, DescribedConsumer, DescribedConsumerGroup, GroupEpoch,

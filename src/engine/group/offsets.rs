@@ -41,9 +41,7 @@ impl<T> GroupShard<T> {
         }
         if !self.groups.contains_key(&id) {
             let error = match request.generation {
-                0.. if request.predates_member_epochs || is_transactional => {
-                    ErrorCode::IllegalGeneration
-                }
+                0.. if request.predates_member_epochs => ErrorCode::IllegalGeneration,
                 0.. => ErrorCode::GroupIdNotFound,
                 _ if id.as_str().len() > NAME_BYTES_MAX => ErrorCode::InvalidGroupId,
                 _ if self.groups.len() >= GROUPS_MAX => ErrorCode::PolicyViolation,

@@ -7,8 +7,7 @@ use std::sync::Arc;
 use bytes::BufMut;
 use uuid::Uuid;
 
-use super::consumer::share_records;
-use super::consumer::ConsumerRecord;
+use super::consumer::{share_records, streams, ConsumerRecord};
 use super::stored::{CommittedOffset, StoredGroup, StoredMember};
 use super::GroupProtocol;
 use super::{GroupId, MemberId};
@@ -63,6 +62,13 @@ pub enum GroupRecord {
         /// The record's kind and value.
         record: ConsumerRecord,
     },
+    /// The same for a streams group (KIP-1071).
+    Streams {
+        /// The group's name.
+        group: GroupId,
+        /// The record's kind and value.
+        record: ConsumerRecord,
+    },
 }
 
 impl GroupRecord {
@@ -73,6 +79,7 @@ impl GroupRecord {
     ) -> GroupRecord {
         match protocol {
             GroupProtocol::Share => GroupRecord::Share { group, record },
+            GroupProtocol::Streams => GroupRecord::Streams { group, record },
             _ => GroupRecord::Consumer { group, record },
         }
     }
@@ -99,6 +106,7 @@ impl Record for GroupRecord {
             }
             GroupRecord::Consumer { group, record } => return record.key(group.as_str()),
             GroupRecord::Share { group, record } => return share_records::key(group, record),
+            GroupRecord::Streams { group, record } => return streams::records::key(group, record),
         }
         out
     }
@@ -109,6 +117,7 @@ impl Record for GroupRecord {
             GroupRecord::Group { stored, .. } => stored.as_ref().map(encode_group),
             GroupRecord::Consumer { record, .. } => record.value(),
             GroupRecord::Share { record, .. } => share_records::value(record),
+            GroupRecord::Streams { record, .. } => streams::records::value(record),
         }
     }
 
@@ -127,6 +136,9 @@ impl Record for GroupRecord {
             })),
             kind if share_records::KEYS.contains(&kind) => {
                 share_records::decode(kind, &mut key, value).map(Some)
+            }
+            kind if streams::records::KEYS.contains(&kind) => {
+                streams::records::decode(kind, &mut key, value).map(Some)
             }
             kind => {
                 let read = ConsumerRecord::decode(kind, &mut key, value)?;

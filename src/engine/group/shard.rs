@@ -18,7 +18,7 @@ use klamm_model::{ErrorCode, Now, Outcome, SettledClock, Uptime};
 pub struct GroupShard<T> {
     /// The classic groups, and the offsets of all groups.
     pub(super) groups: BTreeMap<GroupId, Group<T>>,
-    /// The consumer groups and share groups, including those whose creation isn't committed yet.
+    /// The groups of the other protocols, including those whose creation isn't committed yet.
     pub(super) consumers: BTreeMap<GroupId, ConsumerGroup<T>>,
     /// The partitions with pending offsets, by producer id, from a transaction's first offset until its marker.
     pub(super) transactions: BTreeMap<i64, BTreeSet<(GroupId, Place)>>,
@@ -174,7 +174,7 @@ impl<T> GroupShard<T> {
     fn replay_consumers(&mut self, id: GroupId, protocol: GroupProtocol, record: &ConsumerRecord) {
         let new = || ConsumerGroup::new(id.clone(), protocol, Vec::new());
         let group = self.consumers.entry(id.clone()).or_insert_with(new);
-        // A deleted group of the other protocol may have had the name.
+        // A deleted group of another protocol may have had the name.
         group.protocol = protocol;
         let state = &mut group.state;
         let size = |state: &ConsumerState| match record {
@@ -182,6 +182,7 @@ impl<T> GroupShard<T> {
                 let member = state.member(member.as_str());
                 member.map_or(0, |member| member.metadata.size())
             }
+            ConsumerRecord::Topology(_) => state.topology().map_or(0, |it| it.size()),
             _ => 0,
         };
         let before = size(state);
@@ -194,7 +195,7 @@ impl<T> GroupShard<T> {
         if let Some(image) = request.image() {
             self.context.see(image);
         }
-        if let Some(answer) = self.refuse_for_share_group(&request) {
+        if let Some(answer) = self.refuse_other_protocol(&request) {
             return self.context.answer(to, answer);
         }
         let Some((request, to)) = self.for_consumers(now, request, to) else {
@@ -211,6 +212,7 @@ impl<T> GroupShard<T> {
             // `for_consumers` has already handled these.
             Request::ConsumerHeartbeat(_)
             | Request::ShareHeartbeat(_)
+            | Request::StreamsHeartbeat(_)
             | Request::ConfirmEmptyShare(_) => Answer::Code(ErrorCode::UnknownServerError),
             Request::Fetch(request) => self.fetch(&request),
             Request::Describe(group) => Answer::Described(self.describe_group(&group)),
@@ -219,6 +221,9 @@ impl<T> GroupShard<T> {
             }
             Request::DescribeShare(group) => {
                 Answer::ConsumersDescribed(self.describe_consumers(&group, GroupProtocol::Share))
+            }
+            Request::DescribeStreams(group, _) => {
+                Answer::ConsumersDescribed(self.describe_consumers(&group, GroupProtocol::Streams))
             }
             Request::List => Answer::Listed(self.list()),
             Request::Topics => Answer::Topics(self.topics()),
@@ -255,6 +260,9 @@ impl<T: Send + Unpin + 'static> Core for GroupShard<T> {
             }
             GroupRecord::Share { group, record } => {
                 self.replay_consumers(group, GroupProtocol::Share, &record)
+            }
+            GroupRecord::Streams { group, record } => {
+                self.replay_consumers(group, GroupProtocol::Streams, &record)
             }
         }
     }

@@ -1,4 +1,4 @@
-//! The states of groups in both protocols.
+//! The states of groups in all protocols.
 
 /// The state of a classic group; see the table in the module's documentation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,6 +33,8 @@ impl GroupState {
 pub enum ConsumerGroupState {
     /// No members. The group may have offsets.
     Empty,
+    /// A streams group waits for its topics, or for more members.
+    NotReady,
     /// The target assignment for the current group epoch hasn't been computed yet.
     Assigning,
     /// Some members don't have their full target assignment yet.
@@ -46,6 +48,7 @@ impl ConsumerGroupState {
     pub fn name(self) -> &'static str {
         match self {
             ConsumerGroupState::Empty => "Empty",
+            ConsumerGroupState::NotReady => "NotReady",
             ConsumerGroupState::Assigning => "Assigning",
             ConsumerGroupState::Reconciling => "Reconciling",
             ConsumerGroupState::Stable => "Stable",
@@ -62,6 +65,8 @@ pub enum GroupProtocol {
     Consumer,
     /// Members share their partitions, and acquire single records (KIP-932).
     Share,
+    /// The coordinator assigns the tasks of a Kafka Streams application (KIP-1071).
+    Streams,
 }
 
 impl GroupProtocol {
@@ -71,6 +76,7 @@ impl GroupProtocol {
             GroupProtocol::Classic => "classic",
             GroupProtocol::Consumer => "consumer",
             GroupProtocol::Share => "share",
+            GroupProtocol::Streams => "streams",
         }
     }
 }

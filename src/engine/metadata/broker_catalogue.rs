@@ -2,8 +2,8 @@
 
 use std::sync::LazyLock;
 
-use super::share_catalogue;
 use super::valid_value::{ConfigKind, Valid};
+use super::{share_catalogue, streams_config};
 use super::{ConfigKey, Refusal, TOPIC_CONFIG_KEYS};
 use klamm_model::ErrorCode;
 
@@ -24,6 +24,11 @@ pub static BROKER_CONFIG_KEYS: LazyLock<Vec<ConfigKey>> = LazyLock::new(|| {
         .chain(CLEANER_KEYS)
         .cloned();
     let mut keys = Vec::from_iter(own.chain(of_topics).chain(share_catalogue::broker_keys()));
+    keys.extend(
+        streams_config::GROUP_KEYS
+            .iter()
+            .filter_map(|key| key.on_broker()),
+    );
     keys.sort_by_key(|key| key.name);
     keys
 });

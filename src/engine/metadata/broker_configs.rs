@@ -7,7 +7,7 @@ use super::alter_configs::{
 };
 use super::broker_catalogue::{BALANCE_MODE, CORDONED_LOG_DIRS, DEFAULT_REPLICATION_FACTOR};
 use super::config_catalogue::MIN_INSYNC_REPLICAS;
-use super::share_catalogue::is_queue_config;
+use super::group_configs::is_newer_group_config;
 use super::sweep::Sweep;
 use super::topic_config::{check_lags, check_message_bytes, check_one};
 use super::{
@@ -147,7 +147,7 @@ fn check(
     check_one(name, value, ConfigKey::find_of_broker, limits)?;
     match broker {
         None if name == CORDONED_LOG_DIRS => only_for("a single broker"),
-        Some(_) if CLUSTER_WIDE.contains(&name) || is_queue_config(name) => {
+        Some(_) if CLUSTER_WIDE.contains(&name) || is_newer_group_config(name) => {
             only_for("all brokers together")
         }
         _ if name == "message.max.bytes" => check_message_bytes(name, value, limits),

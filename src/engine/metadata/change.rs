@@ -19,6 +19,7 @@ use super::broker_configs::{
     alter_broker_configs, replace_broker_configs, BrokerConfigChanges, NewBrokerConfigs,
 };
 use super::change_leader::change_leader;
+use super::client_metrics::{alter_subscriptions, SubscriptionChanges};
 use super::command::VERSION_OF_DYNAMIC_DEFAULTS;
 use super::create_partitions::{create_partitions, NewPartitions};
 use super::create_topics::{create_topics, NewTopic, NewTopicDefaults};
@@ -27,7 +28,7 @@ use super::elect_leaders::{elect_leader, ElectionType};
 use super::fence_broker::{begin_controlled_shutdown, begin_fencing, fence_broker, unfence_broker};
 use super::give_up_log::{give_up_log, CorruptLog};
 use super::group_configs::{alter_group_configs, GroupConfigChanges};
-use super::metadata_version::raised_for;
+use super::metadata_version::{raise_to, raised_for};
 use super::node_ids::reserve_node_id;
 use super::producer_ids::allocate_producer_ids;
 use super::readmit_voter::readmit_voter;
@@ -43,8 +44,8 @@ use super::unregister_broker::unregister_broker;
 use super::voters::{add_voter, remove_voter, QuorumStatus, VoterKey};
 use super::{
     BrokerDefaults, BrokerEpoch, BrokerState, MetadataCommand, MetadataImage, MetadataLimits,
-    Refusal, VERSION_OF_ACCESS, VERSION_OF_QUOTAS, VERSION_OF_RECOVERY, VERSION_OF_TIERING,
-    VERSION_OF_VOTER_CHANGES,
+    Refusal, VERSION_OF_ACCESS, VERSION_OF_QUEUES, VERSION_OF_QUOTAS, VERSION_OF_RECOVERY,
+    VERSION_OF_TIERING, VERSION_OF_VOTER_CHANGES,
 };
 use klamm_model::{
     Acl, AclFilter, BrokerId, DirectoryId, LeaderEpoch, PartitionId, RoleChange, TokenKey,
@@ -222,6 +223,10 @@ pub enum Change {
     RestoreTopic(RestoredTopic),
     /// Applies a part of [`MetadataImage::settings_to_restore`].
     RestoreSettings(Vec<MetadataCommand>),
+    /// Kafka's IncrementalAlterConfigs, for subscriptions to client metrics.
+    AlterMetricsSubscriptions(Vec<SubscriptionChanges>),
+    /// Raises the metadata version, for a feature that has no command of its own.
+    RaiseVersion(u16),
 }
 
 /// Whether a change is applied or only validated.
@@ -273,6 +278,7 @@ impl Change {
             Change::ReplaceBrokerConfigs(brokers) => brokers.len(),
             Change::AlterBrokerConfigs(brokers) => brokers.len(),
             Change::AlterGroupConfigs(groups) => groups.len(),
+            Change::AlterMetricsSubscriptions(changes) => changes.len(),
             Change::ElectLeaders { partitions, .. } => partitions.len(),
             Change::ReassignPartitions { partitions, .. } => partitions.len(),
             Change::AlterPartitions { proposals, .. } => proposals.len(),
@@ -300,6 +306,7 @@ impl Change {
             | Change::Remote(_)
             | Change::RestoreTopic(_)
             | Change::RestoreSettings(_)
+            | Change::RaiseVersion(_)
             | Change::ReserveNodeId { .. } => 1,
         }
     }
@@ -322,6 +329,9 @@ impl Change {
                 Some(VERSION_OF_VOTER_CHANGES)
             }
             Change::AlterGroupConfigs(_) => Some(VERSION_OF_DYNAMIC_DEFAULTS),
+            Change::AlterMetricsSubscriptions(_) | Change::RaiseVersion(_) => {
+                Some(VERSION_OF_QUEUES)
+            }
             Change::DeposeLeader { .. } => Some(VERSION_OF_RECOVERY),
             Change::Remote(_) | Change::RestoreTopic(_) | Change::RestoreSettings(_) => {
                 Some(VERSION_OF_TIERING)
@@ -454,6 +464,9 @@ impl Change {
             Change::AlterGroupConfigs(groups) => {
                 alter_group_configs(image, groups, defaults, limits)
             }
+            Change::AlterMetricsSubscriptions(changes) => {
+                alter_subscriptions(image, changes, limits)
+            }
             Change::AlterCredentials(changes) => alter_credentials(image, changes, limits),
             Change::CreateAcls(acls) => create_acls(image, acls, limits),
             Change::DeleteAcls(filters) => delete_acls(image, filters, limits),
@@ -513,6 +526,7 @@ impl Change {
                 .decide(image, settings)
                 .and_then(|it| check_new_topic(image, it, defaults)),
             Change::RestoreSettings(commands) => Ok(commands.clone()),
+            Change::RaiseVersion(version) => Ok(raise_to(image, *version)),
             Change::AddVoter(key) => add_voter(image, quorum, *key),
             Change::RemoveVoter(key) => remove_voter(image, quorum, *key),
             Change::ReserveNodeId { above } => reserve_node_id(image, quorum, *above),
@@ -524,6 +538,7 @@ impl Change {
             | Change::ReplaceBrokerConfigs(_)
             | Change::AlterBrokerConfigs(_)
             | Change::AlterGroupConfigs(_)
+            | Change::AlterMetricsSubscriptions(_)
             | Change::ElectLeaders { .. }
             | Change::ReassignPartitions { .. }
             | Change::AlterPartitions { .. }

@@ -33,7 +33,7 @@
 //! | 13 | `SetGroupConfigs`; broker configs for the cleaner and for the defaults of topics |
 //! | 14 | logs are compared before a replica from outside the ISR is elected; the broker config `default.replication.factor` |
 //! | 15 | `Remote`; tiered topics |
-//! | 16 | the topic `__share_group_state`, and with it share groups; the configs of queues |
+//! | 16 | the topic `__share_group_state`, and with it share groups; streams groups; the configs of both; `SetMetricsSubscription`; `max.decompressed.message.bytes` |
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -41,6 +41,8 @@ use serde::{Deserialize, Serialize};
 
 use super::broker_catalogue::{DEFAULT_REPLICATION_FACTOR, PLACEMENT_KEYS};
 use super::config_catalogue::is_new_to_earlier_builds;
+use super::config_catalogue::MAX_DECOMPRESSED_BYTES;
+use super::group_configs::is_newer_group_config;
 use super::internal_topics::InternalTopic;
 use super::mirror_configs::is_mirror_config;
 use super::remote::RemoteCommand;
@@ -84,7 +86,7 @@ pub(super) const VERSION_OF_DYNAMIC_DEFAULTS: u16 = 13;
 pub const VERSION_OF_RECOVERY: u16 = 14;
 /// The first version with a bucket.
 pub const VERSION_OF_TIERING: u16 = 15;
-/// The first version with share groups. Earlier builds would give their names to other groups.
+/// The first version with share groups and streams groups. Earlier builds would give their names to other groups.
 pub const VERSION_OF_QUEUES: u16 = 16;
 
 /// One change of the metadata, as decided by the controller.
@@ -282,6 +284,15 @@ pub enum MetadataCommand {
     },
     /// Changes what is known of the bucket.
     Remote(RemoteCommand),
+    /// Changes some configs of a subscription to client metrics. It exists while it has any.
+    SetMetricsSubscription {
+        /// The subscription's name.
+        name: String,
+        /// New values, by name.
+        set: BTreeMap<String, String>,
+        /// Names of configs that are reset to their defaults.
+        removed: BTreeSet<String>,
+    },
 }
 
 impl MetadataCommand {
@@ -308,12 +319,13 @@ impl MetadataCommand {
             MetadataCommand::UnregisterBroker { .. } => VERSION_OF_UNREGISTRATION,
             MetadataCommand::SetBrokerConfigs { set, .. }
             | MetadataCommand::SetGroupConfigs { set, .. }
-                if set.keys().any(|name| is_queue_config(name)) =>
+                if set.keys().any(|name| is_newer_group_config(name)) =>
             {
                 VERSION_OF_QUEUES
             }
             MetadataCommand::SetBrokerConfigs { set, .. } => version_of_broker_configs(set),
             MetadataCommand::SetGroupConfigs { .. } => VERSION_OF_DYNAMIC_DEFAULTS,
+            MetadataCommand::SetMetricsSubscription { .. } => VERSION_OF_QUEUES,
             MetadataCommand::SetCredential { .. }
             | MetadataCommand::DeleteCredential { .. }
             | MetadataCommand::CreateAcl { .. }
@@ -355,7 +367,7 @@ fn version_of_configs(configs: &BTreeMap<String, String>) -> u16 {
 
 /// The metadata version that a node must support to apply this topic config.
 fn version_of_config(name: &str, value: &str) -> u16 {
-    if is_queue_config(name) {
+    if is_queue_config(name) || name == MAX_DECOMPRESSED_BYTES {
         VERSION_OF_QUEUES
     } else if needs_tiering(name, value) {
         VERSION_OF_TIERING

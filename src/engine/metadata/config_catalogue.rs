@@ -3,6 +3,7 @@
 //! It contains most of Kafka's topic configs, because tools copy them from one cluster to another. Configs without an
 //! effect in Klamm are stored and described like the others. [`ConfigKey::has_effect`] tells them apart.
 
+use super::group_configs::UNUSED_KEYS;
 use super::valid_value::{list_items, ConfigKind, Valid};
 use super::{schema_configs, share_catalogue, Refusal};
 use klamm_model::{ErrorCode, MIRROR_CUT_OVER_CONFIG, MIRROR_SOURCE_CONFIG};
@@ -31,6 +32,7 @@ pub(super) const LEADER_THROTTLED_REPLICAS: &str = "leader.replication.throttled
 pub(super) const MAX_MESSAGE_BYTES: &str = "max.message.bytes";
 pub(super) const CLEANUP_POLICY: &str = "cleanup.policy";
 pub(super) const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
+pub(super) const MAX_DECOMPRESSED_BYTES: &str = "max.decompressed.message.bytes";
 
 /// All topic configs, by name.
 pub static TOPIC_CONFIG_KEYS: &[ConfigKey] = &[
@@ -217,6 +219,14 @@ pub static TOPIC_CONFIG_KEYS: &[ConfigKey] = &[
         broker_synonym: "log.cleaner.max.compaction.lag.ms",
         doc: "The time after which a record is compacted even if min.cleanable.dirty.ratio isn't reached.",
         valid: Valid::AtLeast(1),
+    },
+    ConfigKey {
+        name: MAX_DECOMPRESSED_BYTES,
+        kind: ConfigKind::Int,
+        default: "2147483639",
+        broker_synonym: "",
+        doc: "The largest record that a compressed batch may contain, in bytes after decompression.",
+        valid: Valid::Between(1, 2_147_483_639),
     },
     ConfigKey {
         name: MAX_MESSAGE_BYTES,
@@ -421,7 +431,7 @@ impl ConfigKey {
         let of_topics = TOPIC_CONFIG_KEYS
             .iter()
             .find(|it| it.broker_synonym == self.name);
-        !WITHOUT_EFFECT.contains(&of_topics.unwrap_or(self).name)
+        !WITHOUT_EFFECT.contains(&of_topics.unwrap_or(self).name) && !UNUSED_KEYS.contains(self)
     }
 
     /// The documentation of the config for DescribeConfigs.

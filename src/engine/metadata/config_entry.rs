@@ -16,6 +16,8 @@ pub enum ConfigOrigin {
     StaticBroker = 4,
     /// Not set anywhere.
     Default = 5,
+    /// Set for the subscription to client metrics.
+    MetricsSubscription = 7,
     /// Set for the group.
     Group = 8,
 }

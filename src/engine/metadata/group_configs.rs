@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::alter_configs::{altered, difference, ConfigChange, Configs};
 use super::change::Decided;
 use super::share_catalogue as share;
+use super::streams_config as streams;
 use super::topic_config::check_one;
 use super::valid_value::{ConfigKind, Valid};
 use super::{
@@ -16,8 +17,46 @@ use super::{
 use klamm_model::ErrorCode;
 
 /// All configs of a group, by name.
-pub static GROUP_CONFIG_KEYS: LazyLock<Vec<&ConfigKey>> =
-    LazyLock::new(|| [&[&HEARTBEAT_INTERVAL, &SESSION_TIMEOUT], share::GROUP_KEYS].concat());
+pub static GROUP_CONFIG_KEYS: LazyLock<Vec<&ConfigKey>> = LazyLock::new(|| {
+    let mut keys = [
+        &[&HEARTBEAT_INTERVAL, &SESSION_TIMEOUT],
+        share::GROUP_KEYS,
+        streams::GROUP_KEYS,
+    ]
+    .concat();
+    keys.extend(UNUSED_KEYS);
+    keys.sort_by_key(|key| key.name);
+    keys
+});
+
+/// Kafka's configs that are only stored. Klamm computes each assignment at once, and has no warm-up tasks.
+pub(super) static UNUSED_KEYS: &[ConfigKey] = &[
+    ConfigKey {
+        name: "consumer.assignment.interval.ms",
+        ..ASSIGNMENT_INTERVAL
+    },
+    ConfigKey {
+        name: "share.assignment.interval.ms",
+        ..ASSIGNMENT_INTERVAL
+    },
+    ConfigKey {
+        name: "streams.assignment.interval.ms",
+        ..ASSIGNMENT_INTERVAL
+    },
+    ConfigKey {
+        name: "streams.num.warmup.replicas",
+        doc: "The most warm-up tasks of a streams group.",
+        ..ASSIGNMENT_INTERVAL
+    },
+];
+const ASSIGNMENT_INTERVAL: ConfigKey = ConfigKey {
+    name: "",
+    kind: ConfigKind::Int,
+    default: "0",
+    broker_synonym: "",
+    doc: "The least time between two assignments.",
+    valid: Valid::AtLeast(0),
+};
 
 static HEARTBEAT_INTERVAL: ConfigKey = ConfigKey {
     name: "consumer.heartbeat.interval.ms",
@@ -74,7 +113,9 @@ fn alter_one(
     limits: &MetadataLimits,
 ) -> Decided {
     let now = image.group_configs(group);
-    let configs = altered(now, changes, ConfigKey::find_of_group, |_, _| String::new())?;
+    let configs = altered(now, changes, ConfigKey::find_of_group, |configs, key| {
+        defaults.inherited(key, configs).to_owned()
+    })?;
     let Some((mut set, removed)) = difference(now, &configs) else {
         return Ok(Vec::new());
     };
@@ -96,6 +137,12 @@ fn alter_one(
             defaults,
             &share::SESSION_TIMEOUT,
             &share::HEARTBEAT_INTERVAL,
+        )?;
+        check_heartbeat_fits(
+            &configs,
+            defaults,
+            &streams::SESSION_TIMEOUT,
+            &streams::HEARTBEAT_INTERVAL,
         )?;
     }
     let group = group.clone();
@@ -149,6 +196,12 @@ fn check_heartbeat_fits(
     Err(Refusal::new(ErrorCode::InvalidConfig, message))
 }
 
+/// Whether this is a config of groups, or the brokers' default for one, that came with share groups and streams groups.
+pub(super) fn is_newer_group_config(name: &str) -> bool {
+    let mut keys = streams::GROUP_KEYS.iter().copied().chain(UNUSED_KEYS);
+    share::is_queue_config(name) || keys.any(|key| [key.name, key.broker_synonym].contains(&name))
+}
+
 impl ConfigKey {
     /// Finds a group's config by name.
     pub fn find_of_group(name: &str) -> Result<&'static ConfigKey, Refusal> {
@@ -184,6 +237,18 @@ impl MetadataImage {
         let set = self.group_configs(group);
         let describe = |key| defaults.describe_inherited(key, set, ConfigOrigin::Group);
         GROUP_CONFIG_KEYS.iter().copied().map(describe).collect()
+    }
+
+    /// The group's own value of a config, or else that for all brokers.
+    pub(super) fn group_value(&self, group: &str, key: &ConfigKey) -> &str {
+        let own = self.group_configs(group).get(key.name).map(String::as_str);
+        own.or_else(|| self.dynamic_value(None, key.broker_synonym))
+            .unwrap_or(key.default)
+            .trim()
+    }
+
+    pub(super) fn group_number(&self, group: &str, key: &ConfigKey) -> i32 {
+        self.group_value(group, key).parse().unwrap_or(i32::MAX)
     }
 
     /// The group's own `consumer.session.timeout.ms`.

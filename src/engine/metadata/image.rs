@@ -141,7 +141,8 @@ pub struct MetadataImage {
     pub(super) readmitted: Arc<BTreeMap<BrokerId, DirectoryId>>,
     /// The dynamic configs of each broker. The key `None` holds the cluster-wide defaults.
     pub(super) broker_configs: Arc<BrokerConfigs>,
-    pub(super) group_configs: Arc<GroupConfigs>,
+    pub(super) group_configs: Arc<ConfigsByName>,
+    pub(super) metrics_subscriptions: Arc<ConfigsByName>,
     pub(super) access: Arc<Access>,
     pub(super) quotas: Arc<Quotas>,
     pub(super) voters: Option<Arc<Voters>>,
@@ -155,7 +156,7 @@ pub struct MetadataImage {
 }
 
 type BrokerConfigs = BTreeMap<Option<BrokerId>, BTreeMap<String, String>>;
-type GroupConfigs = BTreeMap<String, BTreeMap<String, String>>;
+pub(super) type ConfigsByName = BTreeMap<String, BTreeMap<String, String>>;
 
 impl Default for MetadataImage {
     /// The image before the first command.
@@ -364,7 +365,9 @@ struct StoredImage {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     reserved_node_id: Option<BrokerId>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    group_configs: Arc<GroupConfigs>,
+    group_configs: Arc<ConfigsByName>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    metrics_subscriptions: Arc<ConfigsByName>,
     #[serde(default, skip_serializing_if = "RemoteState::is_unused")]
     remote: Arc<RemoteState>,
 }
@@ -383,6 +386,7 @@ impl From<StoredImage> for MetadataImage {
             readmitted: stored.readmitted,
             broker_configs: stored.broker_configs,
             group_configs: stored.group_configs,
+            metrics_subscriptions: stored.metrics_subscriptions,
             access: stored.access,
             quotas: stored.quotas,
             voters: stored.voters,
@@ -408,6 +412,7 @@ impl From<MetadataImage> for StoredImage {
             readmitted: image.readmitted,
             broker_configs: image.broker_configs,
             group_configs: image.group_configs,
+            metrics_subscriptions: image.metrics_subscriptions,
             access: image.access,
             quotas: image.quotas,
             voters: image.voters,

@@ -35,8 +35,17 @@ pub(super) fn raised_for(
         return Ok(commands);
     };
     check_supported(image, version, voters, gone)?;
+    let raise = raise_to(image, version);
+    Ok(match commands == raise {
+        true => raise,
+        false => raise.into_iter().chain(commands).collect(),
+    })
+}
+
+/// The command that upgrades the cluster to this version, unless it has that already.
+pub(super) fn raise_to(image: &MetadataImage, version: u16) -> Vec<MetadataCommand> {
     let raise = MetadataCommand::SetMetadataVersion { version };
-    Ok([raise].into_iter().chain(commands).collect())
+    Vec::from_iter((version > image.metadata_version()).then_some(raise))
 }
 
 impl MetadataImage {

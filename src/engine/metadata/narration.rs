@@ -78,6 +78,7 @@ impl Narrator<'_> {
                 configs(brokers, set, removed)
             }
             SetGroupConfigs { group, set, removed } => configs(format!("group {group:?}"), set, removed),
+            SetMetricsSubscription { name, set, removed } => configs(format!("the subscription {name:?} to client metrics"), set, removed),
             ChangePartitionLeader { partition, leader, .. } => {
                 let change = PartitionChange {
                     partition: partition.partition,

@@ -67,6 +67,9 @@ impl MetadataImage {
                 set,
                 removed,
             } => change_configs_of(&mut self.group_configs, group, set, removed),
+            C::SetMetricsSubscription { name, set, removed } => {
+                change_configs_of(&mut self.metrics_subscriptions, name, set, removed)
+            }
             C::ChangePartitionLeader {
                 partition,
                 leader,

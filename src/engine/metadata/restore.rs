@@ -109,6 +109,7 @@ impl MetadataImage {
             && (&self.access, &self.quotas) == (&other.access, &other.quotas)
             && (&self.broker_configs, &self.group_configs)
                 == (&other.broker_configs, &other.group_configs)
+            && self.metrics_subscriptions == other.metrics_subscriptions
     }
 
     /// The commands that add the original's users, roles, ACLs, quotas and configs, as far as they are missing here.
@@ -132,6 +133,14 @@ impl MetadataImage {
             let set = missing(configs, self.group_configs.get(group));
             commands.extend(set.map(|set| MetadataCommand::SetGroupConfigs {
                 group: group.clone(),
+                set,
+                removed: BTreeSet::new(),
+            }));
+        }
+        for (name, configs) in original.metrics_subscriptions.iter() {
+            let set = missing(configs, self.metrics_subscriptions.get(name));
+            commands.extend(set.map(|set| MetadataCommand::SetMetricsSubscription {
+                name: name.clone(),
                 set,
                 removed: BTreeSet::new(),
             }));

@@ -64,8 +64,8 @@ impl OffsetReset {
 impl MetadataImage {
     /// The configs of a share group, which needn't exist.
     pub fn share_config(&self, group: &str) -> ShareConfig {
-        let text = |key| self.share_value(group, key);
-        let number = |key| self.share_number(group, key);
+        let text = |key| self.group_value(group, key);
+        let number = |key| self.group_number(group, key);
         ShareConfig {
             offset_reset: OffsetReset::parse(text(&OFFSET_RESET)).unwrap_or(OffsetReset::Earliest),
             isolation: match text(&ISOLATION) {
@@ -88,14 +88,14 @@ impl MetadataImage {
 
     /// Only `share.record.lock.duration.ms`, which every response to a member has.
     pub fn share_lock_ms(&self, group: &str) -> i32 {
-        self.share_number(group, &LOCK_DURATION)
+        self.group_number(group, &LOCK_DURATION)
     }
 
     /// A share group's session timeout and heartbeat interval.
     pub(crate) fn share_timing_ms(&self, group: &str) -> (i32, i32) {
         (
-            self.share_number(group, &SESSION_TIMEOUT),
-            self.share_number(group, &HEARTBEAT_INTERVAL),
+            self.group_number(group, &SESSION_TIMEOUT),
+            self.group_number(group, &HEARTBEAT_INTERVAL),
         )
     }
 
@@ -168,17 +168,6 @@ impl MetadataImage {
                 .map(|(name, value)| (name.into(), Some(value.into())))
                 .collect(),
         })
-    }
-
-    fn share_number(&self, group: &str, key: &ConfigKey) -> i32 {
-        self.share_value(group, key).parse().unwrap_or(i32::MAX)
-    }
-
-    fn share_value(&self, group: &str, key: &ConfigKey) -> &str {
-        let own = self.group_configs(group).get(key.name).map(String::as_str);
-        own.or_else(|| self.dynamic_value(None, key.broker_synonym))
-            .unwrap_or(key.default)
-            .trim()
     }
 
     fn cluster_value(&self, key: &ConfigKey) -> &str {

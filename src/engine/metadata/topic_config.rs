@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::config_catalogue::MAX_DECOMPRESSED_BYTES;
 use super::config_catalogue::{
     CLEANUP_POLICY, FOLLOWER_THROTTLED_REPLICAS, LEADER_THROTTLED_REPLICAS, MAX_MESSAGE_BYTES,
 };
@@ -88,6 +89,8 @@ pub struct TopicConfig {
     pub compression: Compression,
     /// `klamm.delay.max.ms`, if the topic allows delays.
     pub delay_ms_max: Option<i64>,
+    /// `max.decompressed.message.bytes`, if it is set.
+    pub decompressed_record_bytes_max: Option<usize>,
     /// `delete.retention.ms`: how long compaction keeps tombstones.
     pub delete_retention_ms: i64,
     /// `flush.messages` and `flush.ms`.
@@ -183,6 +186,9 @@ impl TopicConfig {
             cleanup_policy: tier.map_or(policy, |_| CleanupPolicy::Delete),
             compression,
             delay_ms_max: delay_ms_max(set),
+            decompressed_record_bytes_max: set
+                .get(MAX_DECOMPRESSED_BYTES)
+                .and_then(|it| it.trim().parse().ok()),
             delete_retention_ms: long("delete.retention.ms"),
             flush: FlushLimits {
                 messages: long("flush.messages"),
@@ -256,8 +262,12 @@ impl TopicConfig {
         set: &'a BTreeMap<String, String>,
         defaults: &'a BrokerDefaults,
     ) -> impl Iterator<Item = ConfigEntry> + 'a {
-        let is_of_kafka =
-            |name| !is_schema_config(name) && !is_mirror_config(name) && !is_queue_config(name);
+        let is_of_kafka = |name| {
+            !is_schema_config(name)
+                && !is_mirror_config(name)
+                && !is_queue_config(name)
+                && name != MAX_DECOMPRESSED_BYTES
+        };
         let is_listed = move |key: &&ConfigKey| is_of_kafka(key.name) || set.contains_key(key.name);
         let listed = TOPIC_CONFIG_KEYS.iter().filter(is_listed);
         listed.map(|key| defaults.describe_inherited(key, set, ConfigOrigin::Topic))

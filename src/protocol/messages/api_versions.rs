@@ -8,6 +8,13 @@ use serde::{Deserialize, Serialize};
 use crate::ApiKey;
 use klamm_model::ErrorCode;
 
+/// The client doesn't know which broker it has reached.
+pub const NO_NODE: i32 = -1;
+
+fn no_node() -> i32 {
+    NO_NODE
+}
+
 /// Identifies this API as a type.
 pub struct Api;
 
@@ -20,6 +27,14 @@ pub struct Request {
     /// The client library's version.
     #[kafka("3+")]
     pub client_software_version: String,
+    /// The cluster that the client means to reach, if it knows that already (KIP-1242).
+    #[kafka("5+")]
+    #[serde(skip)]
+    pub cluster_id: Option<String>,
+    /// The broker that it means to reach then.
+    #[kafka("5+", default = NO_NODE)]
+    #[serde(skip, default = "no_node")]
+    pub node_id: i32,
 }
 
 /// The body of the response.

@@ -31,4 +31,8 @@ pub struct DeletableGroupResult {
     pub group_id: String,
     /// NON_EMPTY_GROUP: the group has members.
     pub error_code: ErrorCode,
+    /// Always null: the code is the whole reason.
+    #[kafka("3+")]
+    #[serde(skip)]
+    pub error_message: Option<String>,
 }

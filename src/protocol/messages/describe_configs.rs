@@ -33,6 +33,8 @@ pub enum ConfigSource {
 
 /// The source of a setting that is set for its group. It isn't in [`ConfigSource`], which programs may match exhaustively.
 pub const SOURCE_DYNAMIC_GROUP_CONFIG: i8 = 8;
+/// The same for a subscription to client metrics.
+pub const SOURCE_DYNAMIC_CLIENT_METRICS_CONFIG: i8 = 7;
 
 /// The type of a setting, with Kafka's numbers.
 #[allow(missing_docs)]

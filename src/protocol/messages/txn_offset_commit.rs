@@ -3,7 +3,7 @@
 use klamm_kafka_derive::Kafka;
 use serde::{Deserialize, Serialize};
 
-use klamm_model::{ErrorCode, LeaderEpoch, Offset};
+use klamm_model::{ErrorCode, LeaderEpoch, Offset, TopicId};
 
 /// Identifies this API as a type.
 pub struct Api;
@@ -36,7 +36,12 @@ pub struct Request {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Kafka)]
 pub struct TxnOffsetCommitRequestTopic {
     /// The topic's name.
+    #[kafka("0-5")]
     pub name: String,
+    /// The topic's ID, which replaces the name (KIP-1319).
+    #[kafka("6+")]
+    #[serde(skip)]
+    pub topic_id: TopicId,
     /// The offsets.
     pub partitions: Vec<TxnOffsetCommitRequestPartition>,
 }
@@ -68,7 +73,12 @@ pub struct Response {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Kafka)]
 pub struct TxnOffsetCommitResponseTopic {
     /// The topic's name.
+    #[kafka("0-5")]
     pub name: String,
+    /// The topic's ID, which replaces the name (KIP-1319).
+    #[kafka("6+")]
+    #[serde(skip)]
+    pub topic_id: TopicId,
     /// The results.
     pub partitions: Vec<TxnOffsetCommitResponsePartition>,
 }

@@ -184,7 +184,7 @@ fn compress_lz4(level: i32, records: &[u8], out: &mut Vec<u8>) -> Result<(), Rec
 }
 
 /// Decompresses all records. Fails if they have more than `records_bytes_max` bytes.
-pub(super) fn decompress(
+pub fn decompress(
     codec: Codec,
     payload: &Bytes,
     records_bytes_max: usize,

@@ -92,6 +92,13 @@ impl BatchRecords {
         self.records.len()
     }
 
+    /// The size of the largest record in bytes, without the field that holds that size.
+    pub fn largest_size(&self) -> usize {
+        let mut rest = &self.records[..];
+        let sizes = std::iter::from_fn(|| Some(read_bytes(&mut rest).ok()??.len()));
+        sizes.max().unwrap_or(0)
+    }
+
     /// The records in order. An error ends the iteration.
     pub fn iter(&self) -> RecordIter<'_> {
         RecordIter {

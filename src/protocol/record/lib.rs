@@ -27,7 +27,7 @@ mod tests;
 
 pub use batch::{Attributes, Batch, BatchHeader, Codec, RecordError, TimestampType};
 pub use builder::{restamp, sequence_after, BatchBuilder, Header, ProducerStamp};
-pub use compression::Compression;
+pub use compression::{decompress, Compression};
 pub use copy::validate_copy;
 pub use filter::{filter, EmptyBatch, Filtered, Removed, Retention};
 pub use iter::{BatchRecords, Headers, RecordIter, RecordView};

@@ -41,15 +41,23 @@ struct Owner {
     /// This consumer group instead of the brokers. Members of the classic protocol choose their own timeouts
     #[arg(short, long, conflicts_with = "broker")]
     group: Option<String>,
+    /// This subscription to the metrics of clients instead of the brokers
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["broker", "group"])]
+    client_metrics: Option<String>,
 }
 
 impl Owner {
     fn scope(&self) -> ConfigScope {
-        match (&self.group, self.broker) {
-            (Some(group), _) => ConfigScope::Group(group.clone()),
-            (None, Some(id)) => ConfigScope::Broker(BrokerId(id)),
-            (None, None) => ConfigScope::AllBrokers,
+        match (&self.group, &self.client_metrics, self.broker) {
+            (Some(group), ..) => ConfigScope::Group(group.clone()),
+            (_, Some(name), _) => ConfigScope::ClientMetrics(name.clone()),
+            (.., Some(id)) => ConfigScope::Broker(BrokerId(id)),
+            _ => ConfigScope::AllBrokers,
         }
+    }
+
+    fn is_brokers(&self) -> bool {
+        self.group.is_none() && self.client_metrics.is_none()
     }
 }
 

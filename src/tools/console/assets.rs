@@ -40,6 +40,7 @@ const FILES: &[(&str, &str)] = files![
     "pages/actor_tree.js",
     "pages/actors.js",
     "pages/bucket.js",
+    "pages/clients.js",
     "pages/connectors.js",
     "pages/group.js",
     "pages/groups.js",

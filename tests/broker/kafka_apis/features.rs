@@ -26,7 +26,7 @@ fn level(wire: &mut Wire, name: &str) -> Option<i16> {
 fn features_have_kafkas_levels() {
     let broker = Setup::new().start();
     let mut wire = broker.connect_kafka();
-    assert_eq!(level(&mut wire, "metadata.version"), Some(30));
+    assert_eq!(level(&mut wire, "metadata.version"), Some(33));
     assert_eq!(level(&mut wire, "group.version"), Some(1));
     assert_eq!(
         level(&mut wire, "eligible.leader.replicas.version"),
@@ -57,7 +57,7 @@ fn features_can_only_be_set_to_their_current_levels() {
         (updated.error_code, updated.results.len(), message)
     };
     let current = [
-        ("metadata.version", 30, UPGRADE),
+        ("metadata.version", 33, UPGRADE),
         ("klamm.metadata.version", own, UPGRADE),
         ("group.version", 1, SAFE_DOWNGRADE),
     ];
@@ -71,10 +71,10 @@ fn features_can_only_be_set_to_their_current_levels() {
     let refused = [
         (
             ("metadata.version", 29, SAFE_DOWNGRADE),
-            "Local controller 1 only supports versions 30",
+            "Local controller 1 only supports versions 33",
         ),
         (
-            ("streams.version", 1, UPGRADE),
+            ("other.version", 1, UPGRADE),
             "Local controller 1 does not support this feature.",
         ),
         (

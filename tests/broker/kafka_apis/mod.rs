@@ -13,6 +13,7 @@ mod quotas;
 mod security;
 mod topics;
 mod transactions;
+pub mod versions;
 
 /// Asks in a version of its own.
 pub fn ask<A: klamm::protocol::Api>(

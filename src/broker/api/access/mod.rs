@@ -23,3 +23,4 @@ fn check_acls_enabled(security: &Security) -> Result<(), Refusal> {
     let is_on = security.authorizer.is_on();
     is_on.then_some(()).ok_or_else(disabled)
 }
+pub mod delegation_tokens;

@@ -20,11 +20,12 @@ pub use traffic::{Amounts, TrafficHistory, TrafficReading};
 
 pub(crate) use traces::RequestTrace;
 
+use crate::client_metrics::ClientMetrics;
 use actor_rates::ActorRates;
 use klamm_model::lock;
 use traces::Traces;
 
-/// It takes at most about 8 MiB, plus one total for each group.
+/// It takes at most about 8 MiB, plus one total for each group, and the clients' metrics.
 #[derive(Default)]
 pub struct Activity {
     traffic: Mutex<TrafficHistory>,
@@ -32,6 +33,8 @@ pub struct Activity {
     events: Mutex<Events>,
     traces: Mutex<Traces>,
     actor_rates: Mutex<ActorRates>,
+    /// What clients have reported about themselves.
+    pub client_metrics: ClientMetrics,
 }
 
 impl Activity {

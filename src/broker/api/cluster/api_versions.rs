@@ -3,7 +3,9 @@
 use super::features::{features, Feature};
 use crate::{Cluster, Session};
 use klamm_model::ErrorCode;
-use klamm_protocol::api_versions::{FinalizedFeatureKey, Request, Response, SupportedFeatureKey};
+use klamm_protocol::api_versions::{
+    FinalizedFeatureKey, Request, Response, SupportedFeatureKey, NO_NODE,
+};
 use klamm_protocol::Encoding;
 
 pub async fn answer(cluster: &Cluster, request: Request, session: &Session) -> Response {
@@ -12,12 +14,12 @@ pub async fn answer(cluster: &Cluster, request: Request, session: &Session) -> R
         &request.client_software_version,
     );
     let error_code = match is_plain(name) && is_plain(version) {
-        true => ErrorCode::None,
+        true => check_destination(cluster, &request),
         false => ErrorCode::InvalidRequest,
     };
     if error_code.is_ok() {
         log::debug!("a client has connected: {name} {version}");
-        session.set_client_software(name);
+        session.set_client_software(name, version);
     }
     let response = match session.listener.encoding {
         Encoding::MessagePack => Response::of_message_pack(cluster.id.0.clone(), error_code),
@@ -30,6 +32,16 @@ pub async fn answer(cluster: &Cluster, request: Request, session: &Session) -> R
         finalized_features_epoch: i64::try_from(image.version()).unwrap_or(i64::MAX),
         finalized_features: features.iter().map(finalized).collect(),
         ..response
+    }
+}
+
+/// A client may say whom it expects at this address, which another broker may have taken over (KIP-1242).
+fn check_destination(cluster: &Cluster, request: &Request) -> ErrorCode {
+    match (&request.cluster_id, request.node_id) {
+        (None, NO_NODE) => ErrorCode::None,
+        (None, _) | (Some(_), NO_NODE) => ErrorCode::InvalidRequest,
+        (Some(id), node) if *id == cluster.id.0 && node == cluster.node.0 => ErrorCode::None,
+        _ => ErrorCode::RebootstrapRequired,
     }
 }
 

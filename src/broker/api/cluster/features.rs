@@ -1,16 +1,16 @@
 //! The cluster's features and their levels (KIP-584), by which Kafka's clients and tools know what a cluster supports.
-//! A feature that isn't listed is disabled, such as `streams.version`.
+//! A feature that isn't listed is disabled.
 
 use std::ops::RangeInclusive;
 
 use klamm_engine::metadata::{MetadataImage, METADATA_VERSION};
 use klamm_model::BrokerId;
 
-/// Kafka's `metadata.version` 4.3-IV0, whose features the cluster supports.
-const RELEASE_LEVEL: i16 = 30;
+/// Kafka's `metadata.version` 4.4-IV2, whose features the cluster supports.
+const RELEASE_LEVEL: i16 = 33;
 
 /// Kafka's features that are always enabled. Each has only one level.
-const KAFKA_FEATURES: [(&str, i16); 6] = [
+const KAFKA_FEATURES: [(&str, i16); 7] = [
     // Replicas outside of the ISR that can become leader without loss (KIP-966).
     ("eligible.leader.replicas.version", 1),
     // The consumer group protocol (KIP-848).
@@ -18,8 +18,10 @@ const KAFKA_FEATURES: [(&str, i16); 6] = [
     // Voters can be added and removed (KIP-853).
     ("kraft.version", 1),
     ("metadata.version", RELEASE_LEVEL),
-    // Share groups (KIP-932).
-    ("share.version", 1),
+    // Share groups (KIP-932), with dead letters (KIP-1191).
+    ("share.version", 2),
+    // Streams groups (KIP-1071).
+    ("streams.version", 1),
     // Each transaction has its own epoch, and the broker adds partitions to it (KIP-890).
     ("transaction.version", 2),
 ];

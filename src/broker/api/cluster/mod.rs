@@ -15,5 +15,6 @@ pub mod raft_voters;
 pub mod readmit_voter;
 pub mod remove_raft_voter;
 pub mod unregister_broker;
+pub mod unregister_controller;
 pub mod update_features;
 pub mod verify_log;

@@ -2,10 +2,11 @@
 
 use std::collections::HashSet;
 
-use super::{client_metrics, loggers};
+use super::loggers;
 use crate::{change_valid, invalid, Cluster, Session};
 use klamm_engine::metadata::alter_configs::ConfigChange;
 use klamm_engine::metadata::change::{Change, Decided, Intent};
+use klamm_engine::metadata::client_metrics::{SubscriptionChanges, SUBSCRIPTION_KEYS};
 use klamm_engine::metadata::group_configs::{GroupConfigChanges, GROUP_CONFIG_KEYS};
 use klamm_model::queue::DEAD_LETTER_TOPIC_CONFIG;
 use klamm_model::{BrokerId, ErrorCode, Operation, Refusal, Resource};
@@ -37,6 +38,7 @@ enum Outcome {
     Topic,
     Broker,
     Group,
+    Subscription,
     Known(Result<(), Refusal>),
 }
 
@@ -51,6 +53,7 @@ pub async fn change<C: Configs>(
     let names = resources.iter().map(|it| (it.resource_type, it.name));
     let repeated: HashSet<_> = names.filter(|resource| !seen.insert(*resource)).collect();
     let (mut topics, mut brokers, mut groups) = (Vec::new(), Vec::new(), Vec::new());
+    let mut subscriptions = Vec::new();
     let mut outcomes = Vec::with_capacity(resources.len());
     for resource in resources {
         let (kind, name) = (resource.resource_type, resource.name);
@@ -77,13 +80,19 @@ pub async fn change<C: Configs>(
                 );
                 Outcome::Group
             }
+            RESOURCE_CLIENT_METRICS => {
+                subscriptions.push(configs.map(|configs| SubscriptionChanges {
+                    name: name.to_owned(),
+                    changes: configs.into_changes(&SUBSCRIPTION_KEYS.map(|key| key.name)),
+                }));
+                Outcome::Subscription
+            }
             _ => Outcome::Known(configs.and_then(|configs| {
                 let changes = configs.into_changes(&[]);
                 match kind {
                     RESOURCE_BROKER_LOGGER => {
                         loggers::alter(cluster.node, session, intent, name, &changes)
                     }
-                    RESOURCE_CLIENT_METRICS => client_metrics::check_unset(&changes),
                     other => Err(invalid(format!("Unknown resource type {other}"))),
                 }
             })),
@@ -94,12 +103,22 @@ pub async fn change<C: Configs>(
     let topics = change_valid(cluster, session, intent, topics, C::change_topics).await;
     let brokers = change_valid(cluster, session, intent, brokers, C::change_brokers).await;
     let groups = change_valid(cluster, session, intent, groups, Change::AlterGroupConfigs).await;
-    let [mut topics, mut brokers, mut groups] = [topics, brokers, groups].map(Vec::into_iter);
+    let subscriptions = change_valid(
+        cluster,
+        session,
+        intent,
+        subscriptions,
+        Change::AlterMetricsSubscriptions,
+    )
+    .await;
+    let [mut topics, mut brokers, mut groups, mut subscriptions] =
+        [topics, brokers, groups, subscriptions].map(Vec::into_iter);
     let decided = outcomes.into_iter().map(|outcome| {
         let decided = match outcome {
             Outcome::Topic => topics.next(),
             Outcome::Broker => brokers.next(),
             Outcome::Group => groups.next(),
+            Outcome::Subscription => subscriptions.next(),
             Outcome::Known(result) => Some(result.map(|()| Vec::new())),
         };
         decided.unwrap_or_else(|| Err(ErrorCode::UnknownServerError.into()))

@@ -5,7 +5,7 @@ use std::collections::HashSet;
 
 use super::config_resources::{require, ALL_BROKERS};
 use super::described_config::{describe_entry, describe_static};
-use super::{client_metrics, loggers};
+use super::loggers;
 use crate::{invalid, with_error, Replicas, Session};
 use klamm_engine::metadata::broker_configs::StaticConfig;
 use klamm_engine::metadata::{ConfigKind, TopicConfig};
@@ -64,7 +64,7 @@ fn describe(
         RESOURCE_BROKER => broker_configs(replicas, name)?,
         RESOURCE_GROUP => group_configs(replicas, name)?,
         RESOURCE_BROKER_LOGGER => loggers::describe(replicas.cluster.node, name)?,
-        RESOURCE_CLIENT_METRICS => client_metrics::describe(name)?,
+        RESOURCE_CLIENT_METRICS => subscription_configs(replicas, name)?,
         other => return Err(invalid(format!("Unsupported resource type: {other}"))),
     };
     configs.retain(|config| requested(&config.name));
@@ -86,6 +86,19 @@ fn topic_configs(
     let defaults = defaults.for_topic(&topic.name, topic.id);
     let entries = TopicConfig::describe(&topic.configs, &defaults);
     Ok(entries.map(|entry| describe_entry(&entry)).collect())
+}
+
+fn subscription_configs(
+    replicas: &Replicas,
+    name: &str,
+) -> Result<Vec<DescribeConfigsResourceResult>, Refusal> {
+    if name.is_empty() {
+        return Err(invalid(
+            "Client metrics subscription name must not be empty",
+        ));
+    }
+    let entries = replicas.cluster.image().describe_metrics_subscription(name);
+    Ok(entries.iter().map(describe_entry).collect())
 }
 
 fn group_configs(

@@ -1,4 +1,4 @@
-//! ListConfigResources: the topics and brokers, and the groups that have configs of their own.
+//! ListConfigResources: the topics, brokers and subscriptions to client metrics, and the groups that have configs of their own.
 
 use crate::{Cluster, Session};
 use klamm_engine::metadata::MetadataImage;
@@ -53,6 +53,7 @@ fn names(image: &MetadataImage, resource_type: i8) -> Vec<String> {
             .map(|broker| broker.id.to_string())
             .collect(),
         RESOURCE_GROUP => image.configured_groups().cloned().collect(),
+        RESOURCE_CLIENT_METRICS => image.metrics_subscriptions().cloned().collect(),
         _ => Vec::new(),
     }
 }

@@ -1,7 +1,6 @@
 //! The configs of topics, brokers and other resources.
 
 pub mod alter_configs;
-pub mod client_metrics;
 pub mod config_resources;
 pub mod describe_configs;
 pub mod described_config;

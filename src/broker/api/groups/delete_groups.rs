@@ -21,6 +21,7 @@ pub async fn answer(coordinators: &Coordinators, request: Request, session: &Ses
         DeletableGroupResult {
             group_id,
             error_code,
+            error_message: None,
         }
     });
     Response {

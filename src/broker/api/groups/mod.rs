@@ -13,4 +13,7 @@ pub mod list_groups;
 pub mod offset_commit;
 pub mod offset_delete;
 pub mod offset_fetch;
+mod streams_fields;
+pub mod streams_group_describe;
+pub mod streams_group_heartbeat;
 pub mod sync_group;

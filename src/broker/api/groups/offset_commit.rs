@@ -3,7 +3,7 @@
 
 use crate::{Coordinators, Session};
 use klamm_engine::group::{self, Answer, CommitAnswer, CommitRequest, NewOffset};
-use klamm_model::{ErrorCode, Operation, Resource, TopicName};
+use klamm_model::{ErrorCode, Operation, Resource, TopicId, TopicName};
 use klamm_protocol::offset_commit::{
     OffsetCommitRequestTopic, OffsetCommitResponsePartition, OffsetCommitResponseTopic, Request,
     Response, NO_RETENTION_TIME,
@@ -15,7 +15,7 @@ pub async fn answer(coordinators: &Coordinators, request: Request, session: &Ses
     let of_group = session.require(Operation::Read, Resource::group(&request.group_id));
     for topic in request.topics {
         let name = match &of_group {
-            Ok(()) => name_of(session, &topic),
+            Ok(()) => readable_topic(session, &topic.name, topic.topic_id),
             Err(refusal) => Err(refusal.code),
         };
         topics.push(add_offsets(coordinators, topic, name, &mut offsets));
@@ -85,13 +85,15 @@ fn add_offsets(
     }
 }
 
-fn name_of(session: &Session, topic: &OffsetCommitRequestTopic) -> Result<TopicName, ErrorCode> {
-    match session
-        .guard
-        .require_topic(Operation::Read, &topic.name, topic.topic_id)
-    {
+/// The name of a topic that is given by its name or its id, if the caller may read it.
+pub(crate) fn readable_topic(
+    session: &Session,
+    name: &str,
+    id: TopicId,
+) -> Result<TopicName, ErrorCode> {
+    match session.guard.require_topic(Operation::Read, name, id) {
         Ok(Some(name)) => Ok(name),
-        Ok(None) => (topic.name.parse()).map_err(|_| ErrorCode::UnknownTopicOrPartition),
+        Ok(None) => name.parse().map_err(|_| ErrorCode::UnknownTopicOrPartition),
         Err(refusal) => Err(refusal.code),
     }
 }

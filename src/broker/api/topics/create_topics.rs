@@ -50,13 +50,33 @@ pub fn require_create(session: &Session, name: &str) -> Result<(), Refusal> {
 
 /// Creates topics for a Metadata request: `auto.create.topics.enable`.
 pub async fn auto_create(context: &ApiContext, session: &Session, names: &[&str]) {
-    let topics = creatable(context, names.iter().map(|name| Ok(with_defaults(name))));
-    let cluster = &context.cluster;
-    let decided = change_partitions(cluster, session, OverQuota::Skip, Intent::Apply, topics).await;
+    let decided = create_implicitly(
+        context,
+        session,
+        names.iter().map(|name| Ok(with_defaults(name))),
+    )
+    .await;
     for refusal in decided.iter().filter_map(|decided| decided.as_ref().err()) {
         log::debug!("can't create a topic automatically: {refusal}");
     }
     await_leaders(context, &decided, AUTO_CREATION_TIMEOUT_MS).await;
+}
+
+/// Creates topics as a side effect of a request, as far as the caller's quota allows.
+pub async fn create_implicitly(
+    context: &ApiContext,
+    session: &Session,
+    topics: impl Iterator<Item = Result<NewTopic, Refusal>>,
+) -> Vec<Decided> {
+    let topics = creatable(context, topics);
+    change_partitions(
+        &context.cluster,
+        session,
+        OverQuota::Skip,
+        Intent::Apply,
+        topics,
+    )
+    .await
 }
 
 /// Asks the active controller whether a topic exists. This node may not have heard of it yet.

@@ -2,16 +2,17 @@
 //! transaction's marker decides whether they count. Unknown partitions get an error without a request to the
 //! coordinator.
 
-use crate::groups::offset_commit::set_codes;
+use crate::groups::offset_commit::{readable_topic, set_codes};
 use crate::{Coordinators, Session};
 use klamm_engine::coordinator::Transaction;
 use klamm_engine::group::{self, Answer, CommitRequest, NewOffset};
 use klamm_engine::metadata::MetadataImage;
-use klamm_model::{ErrorCode, Operation, ProducerIdentity, Refusal, Resource};
+use klamm_model::{ErrorCode, Operation, ProducerIdentity, Refusal, Resource, TopicName};
 use klamm_protocol::txn_offset_commit::{
     Request, Response, TxnOffsetCommitRequestTopic, TxnOffsetCommitResponsePartition,
     TxnOffsetCommitResponseTopic,
 };
+use klamm_protocol::Encoding;
 
 /// First version whose clients survive COORDINATOR_LOAD_IN_PROGRESS (KAFKA-7296).
 const LOAD_IN_PROGRESS_VERSION: i16 = 2;
@@ -19,6 +20,8 @@ const LOAD_IN_PROGRESS_VERSION: i16 = 2;
 const ABORTABLE_VERSION: i16 = 4;
 /// First version that adds the group's partition to the transaction, without AddOffsetsToTxn (KIP-890).
 const ADDS_PARTITION_VERSION: i16 = 5;
+/// First version with GROUP_ID_NOT_FOUND and STALE_MEMBER_EPOCH (KIP-1319). The native listener doesn't have them.
+const MEMBER_ERRORS_VERSION: i16 = 6;
 
 pub async fn answer(
     coordinators: &Coordinators,
@@ -28,11 +31,10 @@ pub async fn answer(
     let image = coordinators.cluster.image();
     let mut offsets = Vec::new();
     let topics = std::mem::take(&mut request.topics).into_iter();
-    let of_request = check_rights(session, &request);
+    let of_request = check_rights(session, &request).map_err(|it| it.code);
     let topics = topics.map(|topic| {
-        let may_read = |()| session.require(Operation::Read, Resource::topic(&topic.name));
-        let denied = of_request.clone().and_then(may_read).err();
-        add_offsets(&image, topic, denied.map(|it| it.code), &mut offsets)
+        let name = of_request.and_then(|()| readable_topic(session, &topic.name, topic.topic_id));
+        add_offsets(&image, topic, name, &mut offsets)
     });
     let mut topics: Vec<_> = topics.collect();
     if !offsets.is_empty() {
@@ -85,16 +87,18 @@ async fn commit(
     coordinators.groups.ask_to_write(group, commit).await
 }
 
-/// Adds the offsets of known partitions to `offsets`. The other partitions get an error, and all get `denied`.
+/// Adds the offsets of known partitions to `offsets`. The other partitions get an error.
 fn add_offsets(
     image: &MetadataImage,
     topic: TxnOffsetCommitRequestTopic,
-    denied: Option<ErrorCode>,
+    name: Result<TopicName, ErrorCode>,
     offsets: &mut Vec<NewOffset>,
 ) -> TxnOffsetCommitResponseTopic {
-    let known = image
-        .topic_by_name(&topic.name)
-        .filter(|_| denied.is_none());
+    let known = name
+        .as_ref()
+        .ok()
+        .and_then(|name| image.topic_by_name(name.as_str()));
+    let denied = name.err();
     let mut partitions = Vec::with_capacity(topic.partitions.len());
     for partition in topic.partitions {
         let index = partition.partition_index;
@@ -119,6 +123,7 @@ fn add_offsets(
     }
     TxnOffsetCommitResponseTopic {
         name: topic.name,
+        topic_id: topic.topic_id,
         partitions,
     }
 }
@@ -140,6 +145,12 @@ fn code_for_version(code: ErrorCode, session: &Session) -> ErrorCode {
                 true => ErrorCode::InvalidTxnState,
                 false => ErrorCode::TransactionAbortable,
             }
+        }
+        ErrorCode::GroupIdNotFound | ErrorCode::StaleMemberEpoch
+            if session.listener.encoding != Encoding::Kafka
+                || session.predates(MEMBER_ERRORS_VERSION) =>
+        {
+            ErrorCode::IllegalGeneration
         }
         other => other,
     }

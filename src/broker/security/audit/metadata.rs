@@ -85,6 +85,9 @@ pub(super) fn describe(image: &MetadataImage, change: &Change, part: usize) -> O
         Change::AlterGroupConfigs(groups) => {
             Configured::group(image, &groups[part].group).alter(&groups[part].changes)
         }
+        Change::AlterMetricsSubscriptions(all) => {
+            Configured::subscription(image, &all[part].name).alter(&all[part].changes)
+        }
         Change::ElectLeaders {
             election,
             partitions,
@@ -125,6 +128,7 @@ pub(super) fn describe(image: &MetadataImage, change: &Change, part: usize) -> O
         | Change::Remote(_)
         | Change::RestoreTopic(_)
         | Change::RestoreSettings(_)
+        | Change::RaiseVersion(_)
         | Change::GiveUpLog { .. }
         | Change::RecoverPartitions { .. }
         | Change::DeposeLeader { .. }
@@ -209,6 +213,14 @@ impl Configured {
             event: "alter_group_configs",
             details: json!({ "group": text(group) }),
             before: all_shown(image.group_configs(group)),
+        }
+    }
+
+    fn subscription(image: &MetadataImage, name: &str) -> Configured {
+        Configured {
+            event: "alter_client_metrics",
+            details: json!({ "subscription": text(name) }),
+            before: all_shown(image.metrics_subscription(name)),
         }
     }
 

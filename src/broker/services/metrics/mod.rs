@@ -6,6 +6,7 @@
 //! | `groups` | `kafka_consumergroup_*` | danielqsj/kafka_exporter |
 //! | `broker` | `kafka_server_*`, `kafka_controller_*`, `kafka_cluster_*`, `kafka_log_*` | Kafka's JMX metrics, as Strimzi exports them |
 //! | `threads` | `kafka_network_*` | the same |
+//! | `clients` | `kafka_client_*` | KIP-714 |
 //! | `node`, `audit`, `queues`, `remote` | `klamm_*` | Klamm |
 //!
 //! Exporters describe the whole cluster from outside. Here each node reports the partitions that it leads and the groups
@@ -13,6 +14,7 @@
 
 mod audit;
 mod broker;
+mod clients;
 mod groups;
 mod integrity;
 mod node;
@@ -127,6 +129,7 @@ impl Metrics {
         all.extend(audit::series(&context.security.audit));
         all.extend(node::quotas(&context.security.quotas));
         all.extend(self.certificate.as_deref().and_then(node::certificate));
+        all.extend(clients::series(&context.activity.client_metrics));
         all.extend(self.others.series());
         let mut text = String::new();
         for series in all {

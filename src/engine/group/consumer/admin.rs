@@ -3,9 +3,11 @@
 use super::super::{CommitRequest, FetchRequest, NewOffset};
 use super::group::ConsumerGroup;
 use super::messages::{DescribedConsumer, DescribedConsumerGroup};
+use super::streams::{Role, TaskSet};
 use super::target::assignor_of;
 use super::{ConsumerMember, ConsumerSettings, ConsumerState, Partitions};
 use crate::group::{ConsumerGroupState, GroupProtocol};
+use crate::metadata::MetadataImage;
 use klamm_model::ErrorCode;
 
 impl<T> ConsumerGroup<T> {
@@ -17,7 +19,11 @@ impl<T> ConsumerGroup<T> {
         }
     }
 
-    pub fn describe(&self, settings: &ConsumerSettings) -> DescribedConsumerGroup {
+    pub fn describe(
+        &self,
+        settings: &ConsumerSettings,
+        image: &MetadataImage,
+    ) -> DescribedConsumerGroup {
         let state = &self.state;
         let members = state
             .members()
@@ -34,20 +40,18 @@ impl<T> ConsumerGroup<T> {
             target_epoch: state.target_epoch(),
             assignor: match self.protocol {
                 GroupProtocol::Share => "simple",
+                GroupProtocol::Streams => "sticky",
                 _ => assignor_of(state, settings).name(),
             },
             members: members.collect(),
+            streams: state.topology().map(|it| self.streams.describe(it, image)),
         }
     }
 
     /// A member that is being removed can't commit any more. The same write may assign its partitions to another
     /// member, which then fetches their offsets.
     pub fn check_commit(&self, request: &CommitRequest) -> Result<(), ErrorCode> {
-        match (self.state.check_commit(request), &request.transaction) {
-            // Producers only know the errors of generations.
-            (Err(ErrorCode::StaleMemberEpoch), Some(_)) => Err(ErrorCode::IllegalGeneration),
-            (checked, _) => checked,
-        }?;
+        self.state.check_commit(request)?;
         let is_member = |state: &ConsumerState| state.member(request.member.as_str()).is_some();
         let next = self.next.as_ref().filter(|next| !next.is_absent());
         match next.is_some_and(|next| is_member(&self.state) && !is_member(next)) {
@@ -74,7 +78,13 @@ impl ConsumerState {
         }
         let since = &member.current.since;
         let is_still_its_own = |offset: &NewOffset| {
-            let since = since.get(&(offset.topic_id, offset.partition));
+            let assigned_as = match self.topology() {
+                Some(topology) => topology
+                    .reader_of(&offset.topic)
+                    .map(|id| TaskSet(Role::Active, id).into()),
+                None => Some(offset.topic_id),
+            };
+            let since = assigned_as.and_then(|id| since.get(&(id, offset.partition)));
             since.is_some_and(|since| request.generation >= *since)
         };
         let is_late = request.generation < member.current.epoch;
@@ -97,6 +107,9 @@ impl ConsumerState {
     }
 
     pub fn is_subscribed_to(&self, topic: &str) -> bool {
+        if let Some(topology) = self.topology() {
+            return !self.members().is_empty() && topology.reader_of(topic).is_some();
+        }
         let mut members = self.members().values();
         members.any(|member| {
             let mut names = self.topic_names_of(&member.metadata);

@@ -126,6 +126,7 @@ fn metadata(request: &JoinRequest, sent: &Subscription<'_>) -> MemberMetadata {
         topic_regex: None,
         rebalance_timeout_ms: request.rebalance_ms(),
         assignor: None,
+        streams: None,
         classic: Some(ClassicMember {
             session_timeout_ms: request.session_timeout_ms,
             protocols: request.protocols.clone(),

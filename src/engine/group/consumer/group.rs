@@ -17,7 +17,7 @@ use super::settings::{Timing, TIME_OUT_RETRY_MS, WAITING_MAX};
 use super::stored::MemberState;
 use super::target::retarget;
 use super::viewer::Viewers;
-use super::{classic_members, heartbeat, membership, ConsumerState, Viewer};
+use super::{classic_members, heartbeat, membership, streams, ConsumerState, Viewer};
 use crate::group::GroupProtocol;
 use crate::metadata::MetadataImage;
 use klamm_model::{ErrorCode, Now, Uptime};
@@ -52,7 +52,7 @@ enum Work<T> {
 /// `T` identifies the client to answer.
 pub(in super::super) struct ConsumerGroup<T> {
     id: GroupId,
-    /// That of consumer groups or of share groups.
+    /// Any but the classic one.
     pub protocol: GroupProtocol,
     /// The committed state.
     pub state: ConsumerState,
@@ -67,6 +67,7 @@ pub(in super::super) struct ConsumerGroup<T> {
     /// The cluster metadata that the group was last checked against.
     seen: Option<Arc<MetadataImage>>,
     viewers: Viewers,
+    pub(super) streams: streams::Transient,
 }
 
 /// A change of a member's deadlines that results from a decision. Deadlines aren't stored in records.
@@ -106,6 +107,7 @@ impl<T> ConsumerGroup<T> {
             deadlines: BTreeMap::new(),
             seen: None,
             viewers: Viewers::new(),
+            streams: Default::default(),
         }
     }
 
@@ -211,6 +213,7 @@ impl<T> ConsumerGroup<T> {
         self.deadlines
             .retain(|(member, _), _| state.members().contains_key(member));
         (self.viewers).retain(|member, _| state.members().contains_key(member));
+        self.streams.forget_former_members(state);
     }
 
     /// Starts the members' sessions after the conversion from a classic group, whose deadlines no longer apply.
@@ -286,16 +289,23 @@ impl<T> ConsumerGroup<T> {
             draft.begin_with(&self.prelude);
         }
         let image = context.image.clone();
+        let mut transient = std::mem::take(&mut self.streams);
         let moment = self.moment(context, now, draft, &image);
         let is_empty = draft.state().members().is_empty();
         let outcome = match request {
             Request::ConsumerHeartbeat(request) | Request::ShareHeartbeat(request) => {
                 heartbeat::heartbeat(draft, moment, request)
             }
+            Request::StreamsHeartbeat(request) => {
+                streams::heartbeat(draft, moment, now.uptime, &mut transient, request)
+            }
             Request::ConfirmEmptyShare(_) => membership::confirm_empty(draft, moment),
             Request::Join(_) if is_empty => {
                 downgrade(draft, moment, draft.state().epoch());
                 Outcome::Elsewhere
+            }
+            Request::Join(_) if self.protocol == GroupProtocol::Streams => {
+                Outcome::Refused(request.refused(ErrorCode::InconsistentGroupProtocol.into()))
             }
             Request::Join(request) => classic_members::join(draft, moment, request),
             Request::Sync(request) => classic_members::sync(draft, moment, request),
@@ -306,7 +316,10 @@ impl<T> ConsumerGroup<T> {
                 Outcome::Refused(other.refused(error.into()))
             }
         };
-        let classic_size_max = context.settings.max_size;
+        if let Outcome::Decided(..) = outcome {
+            downgrade_if_due(draft, moment, before.state(), context.settings.max_size);
+        }
+        self.streams = transient;
         match outcome {
             Outcome::Refused(answer) => {
                 draft.take_back(before);
@@ -319,7 +332,6 @@ impl<T> ConsumerGroup<T> {
             }
             Outcome::Elsewhere => None,
             Outcome::Decided(answer, paces) => {
-                downgrade_if_due(draft, moment, before.state(), classic_size_max);
                 if compares_metadata(request) {
                     self.seen = Some(image);
                 }
@@ -434,6 +446,7 @@ impl<T> ConsumerGroup<T> {
 fn unwritten(answer: Answer, error: ErrorCode) -> Answer {
     match answer {
         Answer::ConsumerHeartbeat(_) => Answer::ConsumerHeartbeat(Err(error.into())),
+        Answer::StreamsHeartbeat(_) => Answer::StreamsHeartbeat(Err(error.into())),
         Answer::Join(join) => Answer::Join(JoinAnswer::refused(error, join.member)),
         Answer::Sync(_) => Answer::Sync(SyncAnswer::refused(error)),
         Answer::Leave(_) => Answer::Leave(LeaveAnswer::refused(error)),

@@ -10,9 +10,10 @@ use super::super::{Answer, MemberId};
 use super::draft::{Draft, Moment};
 use super::group::{Outcome, Pace, Wait};
 use super::membership::{admit, leave};
-use super::messages::{ConsumerHeartbeatAnswer, ConsumerHeartbeatRequest, JOIN_EPOCH, LEAVE_EPOCH};
+use super::messages::{ConsumerHeartbeatAnswer, ConsumerHeartbeatRequest, JOIN_EPOCH};
 use super::reconcile::{reconcile, Owned, Target};
 use super::stored::{ConsumerRecord, GroupEpoch, MemberMetadata, MemberState, STATIC_LEAVE_EPOCH};
+use super::streams::reconcile_tasks;
 use super::subscription::{compile, is_resolved, metadata_hash, resolve};
 use super::target::retarget;
 use super::CurrentAssignment;
@@ -27,18 +28,34 @@ pub(super) fn heartbeat(
     moment: Moment<'_>,
     request: &ConsumerHeartbeatRequest,
 ) -> Outcome {
-    let leaves = matches!(request.epoch, LEAVE_EPOCH | STATIC_LEAVE_EPOCH);
+    outcome(
+        draft,
+        moment,
+        request,
+        Answer::ConsumerHeartbeat,
+        |draft| match request.epoch < JOIN_EPOCH {
+            true => leave(draft, moment, request),
+            false => stay(draft, moment, request),
+        },
+    )
+}
+
+/// Decides a heartbeat, and derives the member's deadlines from the result.
+pub(super) fn outcome<A>(
+    draft: &mut Draft,
+    moment: Moment<'_>,
+    request: &ConsumerHeartbeatRequest,
+    answer: fn(Result<A, Refusal>) -> Answer,
+    decide: impl FnOnce(&mut Draft) -> Result<A, Refusal>,
+) -> Outcome {
     let before = draft.state().member(request.member.as_str()).cloned();
-    let result = match leaves {
-        true => leave(draft, moment, request),
-        false => stay(draft, moment, request),
-    };
+    let result = decide(draft);
     let paces = match result {
-        Err(_) => return Outcome::Refused(Answer::ConsumerHeartbeat(result)),
-        Ok(_) if leaves => Vec::new(),
+        Err(_) => return Outcome::Refused(answer(result)),
+        Ok(_) if request.epoch < JOIN_EPOCH => Vec::new(),
         Ok(_) => paces(draft, moment, &request.member, before),
     };
-    Outcome::Decided(Answer::ConsumerHeartbeat(result), paces)
+    Outcome::Decided(answer(result), paces)
 }
 
 fn stay(
@@ -49,32 +66,55 @@ fn stay(
     admit(draft, moment, request)?;
     let id = &request.member;
     let before = draft.state().member(id.as_str()).cloned();
-    let before = before.unwrap_or_default();
-    update(
-        draft,
-        moment,
-        id,
-        updated_metadata(&before.metadata, request),
-    )?;
+    let metadata = updated_metadata(&before.unwrap_or_default().metadata, request);
+    update(draft, moment, id, metadata)?;
+    Ok(step(draft, moment, request))
+}
+
+/// Moves the member towards its target, and tells it the result.
+pub(super) fn step(
+    draft: &mut Draft,
+    moment: Moment<'_>,
+    request: &ConsumerHeartbeatRequest,
+) -> ConsumerHeartbeatAnswer {
+    let before = draft.state().member(request.member.as_str()).cloned();
     let owned = match (&request.owned, request.epoch) {
         (None, _) => Owned::Unreported,
         (Some(owned), JOIN_EPOCH) => Owned::Begins(owned),
         (Some(owned), _) => Owned::Says(owned),
     };
-    advance(draft, moment, id, owned);
-    let after = draft.state().member(id.as_str()).cloned();
-    let after = after.unwrap_or_default();
-    let has_changed = before.current.assigned != after.current.assigned;
-    let sends_assignment = request.epoch == JOIN_EPOCH
-        || is_full(request)
-        || has_changed
-        || draft.protocol == GroupProtocol::Share;
-    Ok(ConsumerHeartbeatAnswer {
+    advance(draft, moment, &request.member, owned);
+    let after = draft.state().member(request.member.as_str());
+    let has_changed =
+        before.as_ref().map(|it| &it.current.assigned) != after.map(|it| &it.current.assigned);
+    answer(draft, moment, request, has_changed)
+}
+
+/// Tells a member its epoch, and its assignment unless it is known to have that.
+pub(super) fn answer(
+    draft: &Draft,
+    moment: Moment<'_>,
+    request: &ConsumerHeartbeatRequest,
+    has_changed: bool,
+) -> ConsumerHeartbeatAnswer {
+    let id = &request.member;
+    let after = draft
+        .state()
+        .member(id.as_str())
+        .cloned()
+        .unwrap_or_default();
+    let may_have_missed_it = match draft.protocol {
+        GroupProtocol::Share => true,
+        GroupProtocol::Streams => request.owned.is_some() || request.epoch != after.current.epoch,
+        _ => is_full(request),
+    };
+    let sends_assignment = request.epoch == JOIN_EPOCH || has_changed || may_have_missed_it;
+    ConsumerHeartbeatAnswer {
         member: id.clone(),
         epoch: after.current.epoch,
         heartbeat_interval_ms: moment.timing.heartbeat_interval_ms,
         assignment: sends_assignment.then(|| after.current.assigned.clone()),
-    })
+    }
 }
 
 /// The member's deadlines for its next heartbeat and for revoking partitions. The time for revoking starts with the
@@ -109,29 +149,10 @@ pub(in super::super) fn check(
     request: &ConsumerHeartbeatRequest,
     settings: &ConsumerSettings,
 ) -> Result<(), Refusal> {
-    let is_blank = |text: &str| text.trim().is_empty();
-    let is_blank_if_given = |text: &Option<Arc<str>>| text.as_deref().is_some_and(is_blank);
-    if is_blank(request.group.as_str()) {
-        return invalid("GroupId can't be empty.");
+    check_member(request)?;
+    if request.epoch == JOIN_EPOCH {
+        check_join(request)?;
     }
-    if is_blank_if_given(&request.instance) {
-        return invalid("InstanceId can't be empty.");
-    }
-    if is_blank_if_given(&request.rack) {
-        return invalid("RackId can't be empty.");
-    }
-    if is_blank(request.member.as_str()) {
-        return invalid("MemberId can't be empty.");
-    }
-    match request.epoch {
-        JOIN_EPOCH => check_join(request)?,
-        STATIC_LEAVE_EPOCH if request.instance.is_none() => {
-            return invalid("InstanceId can't be null.");
-        }
-        STATIC_LEAVE_EPOCH.. => {}
-        _ => return invalid("MemberEpoch is invalid."),
-    }
-    check_sizes(request)?;
     if let Some(name) = &request.assignor {
         let known = Assignor::from_name(name);
         if known.is_none_or(|assignor| !settings.assignors.contains(&assignor)) {
@@ -148,10 +169,36 @@ pub(in super::super) fn check(
     }
 }
 
-fn check_join(request: &ConsumerHeartbeatRequest) -> Result<(), Refusal> {
-    if request.rebalance_timeout_ms == -1 {
-        return invalid("RebalanceTimeoutMs must be provided in first request.");
+/// The checks that don't concern the subscription.
+pub(super) fn check_member(request: &ConsumerHeartbeatRequest) -> Result<(), Refusal> {
+    let is_blank = |text: &str| text.trim().is_empty();
+    let is_blank_if_given = |text: &Option<Arc<str>>| text.as_deref().is_some_and(is_blank);
+    if is_blank(request.group.as_str()) {
+        return invalid("GroupId can't be empty.");
     }
+    if is_blank_if_given(&request.instance) {
+        return invalid("InstanceId can't be empty.");
+    }
+    if is_blank_if_given(&request.rack) {
+        return invalid("RackId can't be empty.");
+    }
+    if is_blank(request.member.as_str()) {
+        return invalid("MemberId can't be empty.");
+    }
+    match request.epoch {
+        JOIN_EPOCH if request.rebalance_timeout_ms == -1 => {
+            return invalid("RebalanceTimeoutMs must be provided in first request.");
+        }
+        STATIC_LEAVE_EPOCH if request.instance.is_none() => {
+            return invalid("InstanceId can't be null.");
+        }
+        STATIC_LEAVE_EPOCH.. => {}
+        _ => return invalid("MemberEpoch is invalid."),
+    }
+    check_sizes(request)
+}
+
+fn check_join(request: &ConsumerHeartbeatRequest) -> Result<(), Refusal> {
     if request.owned.as_ref().is_none_or(|owned| !owned.is_empty()) {
         return invalid("TopicPartitions must be empty when (re-)joining.");
     }
@@ -178,7 +225,7 @@ fn check_sizes(request: &ConsumerHeartbeatRequest) -> Result<(), Refusal> {
     }
 }
 
-fn invalid(message: &str) -> Result<(), Refusal> {
+pub(super) fn invalid(message: &str) -> Result<(), Refusal> {
     Err(Refusal::new(ErrorCode::InvalidRequest, message))
 }
 
@@ -189,7 +236,10 @@ fn is_full(request: &ConsumerHeartbeatRequest) -> bool {
 }
 
 /// The member's metadata, updated with the fields that the request contains.
-fn updated_metadata(before: &MemberMetadata, request: &ConsumerHeartbeatRequest) -> MemberMetadata {
+pub(super) fn updated_metadata(
+    before: &MemberMetadata,
+    request: &ConsumerHeartbeatRequest,
+) -> MemberMetadata {
     let or_before = |new: &Option<Arc<str>>, old: &Option<Arc<str>>| new.clone().or(old.clone());
     let names = request.topic_names.as_ref();
     MemberMetadata {
@@ -211,6 +261,7 @@ fn updated_metadata(before: &MemberMetadata, request: &ConsumerHeartbeatRequest)
         },
         assignor: or_before(&request.assignor, &before.assignor),
         classic: None,
+        streams: None,
     }
 }
 
@@ -225,10 +276,7 @@ pub(super) fn update(
     let before = draft.state().member(id.as_str()).cloned();
     let is_new = before.is_none();
     let before = before.unwrap_or_default();
-    if metadata.size() > before.metadata.size() + moment.room_bytes {
-        let message = "the coordinator has reached its memory limit for members";
-        return Err(Refusal::new(ErrorCode::GroupMaxSizeReached, message));
-    }
+    check_room(moment, before.metadata.size(), metadata.size())?;
     let subscribes_anew = metadata.topic_names != before.metadata.topic_names
         || metadata.topic_regex != before.metadata.topic_regex;
     // With ACLs, an expression's topics depend on its members.
@@ -254,6 +302,15 @@ pub(super) fn update(
     Ok(())
 }
 
+/// Fails if the coordinator has no room for metadata to grow from one size to the other.
+pub(super) fn check_room(moment: Moment<'_>, before: usize, after: usize) -> Result<(), Refusal> {
+    if after <= before + moment.room_bytes {
+        return Ok(());
+    }
+    let message = "the coordinator has reached its memory limit for members";
+    Err(Refusal::new(ErrorCode::GroupMaxSizeReached, message))
+}
+
 fn resolve_if_needed(draft: &mut Draft, moment: Moment<'_>, changes_viewers: bool) {
     let is_up_to_date = is_resolved(draft.state())
         && (draft.state().regexes().is_empty() || !moment.sees_other_topics());
@@ -265,7 +322,11 @@ fn resolve_if_needed(draft: &mut Draft, moment: Moment<'_>, changes_viewers: boo
 pub(super) fn begin_epoch(draft: &mut Draft, moment: Moment<'_>) {
     let group = GroupEpoch {
         epoch: draft.state().epoch().saturating_add(1),
-        metadata_hash: metadata_hash(draft.state(), moment.image),
+        metadata_hash: match draft.protocol {
+            // It doesn't depend on the members.
+            GroupProtocol::Streams => draft.state().metadata_hash(),
+            _ => metadata_hash(draft.state(), moment.image),
+        },
     };
     draft.record(ConsumerRecord::Group(Some(group)));
 }
@@ -292,6 +353,7 @@ pub(super) fn advance(draft: &mut Draft, moment: Moment<'_>, id: &MemberId, owne
             assigned: target.partitions.clone(),
             ..CurrentAssignment::default()
         },
+        GroupProtocol::Streams => reconcile_tasks(state, id, current, target, owned),
         _ => reconcile(current, target, owned, |t, p| state.is_free(t, p, id)),
     };
     if next != *current {

@@ -79,8 +79,8 @@ fn check_epoch(
     owned: Option<&Partitions>,
 ) -> Result<(), Refusal> {
     let known = member.current.epoch;
-    let lost_an_answer = epoch == member.current.previous_epoch
-        && owned.is_some_and(|owned| owned.is_subset(&member.current.assigned));
+    let lost_an_answer =
+        epoch == member.current.previous_epoch && owned.is_some_and(|owned| member.covers(owned));
     if epoch == known || (epoch < known && lost_an_answer) {
         return Ok(());
     }

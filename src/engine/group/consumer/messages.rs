@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::super::{ConsumerGroupState, GroupId, MemberId};
 use super::stored::{CurrentAssignment, MemberMetadata};
+use super::streams::DescribedStreams;
 use super::{Partitions, Viewer};
 use crate::metadata::MetadataImage;
 
@@ -72,6 +73,8 @@ pub struct DescribedConsumerGroup {
     pub assignor: &'static str,
     /// All members, including those of the classic protocol.
     pub members: Vec<DescribedConsumer>,
+    /// `None` unless it is a streams group.
+    pub streams: Option<DescribedStreams>,
 }
 
 /// A member of a consumer group, for ConsumerGroupDescribe.

@@ -128,6 +128,7 @@ fn convert<T>(
         topic_regex: None,
         rebalance_timeout_ms: member.rebalance_timeout_ms,
         assignor: None,
+        streams: None,
         classic: Some(ClassicMember {
             session_timeout_ms: member.session_timeout_ms,
             protocols: member.protocols.clone(),

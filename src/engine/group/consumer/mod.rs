@@ -23,6 +23,7 @@
 //! | `reconcile.rs` | a member's next step towards its target |
 //! | `state.rs`, `stored.rs`, `records.rs` | a group's state, and its records in Kafka's formats |
 //! | `share_records.rs` | the formats of those records in a share group |
+//! | `streams/` | what a streams group has in addition |
 //! | `draft.rs`, `group.rs` | how decisions are made one after another, and written |
 //! | `classic_members.rs`, `migration.rs` | members of the classic protocol, and groups that change their protocol |
 //!
@@ -44,6 +45,7 @@ mod settings;
 pub(super) mod share_records;
 mod state;
 mod stored;
+pub mod streams;
 mod subscription;
 mod target;
 #[cfg(test)]

@@ -41,13 +41,28 @@ const CLASSIC_MEMBER_TAG: u32 = 0;
 
 impl ConsumerRecord {
     pub(in super::super) fn key(&self, group: &str) -> Vec<u8> {
-        let (kind, name): (i16, Option<&str>) = match self {
-            ConsumerRecord::Group(_) => (GROUP_KEY, None),
-            ConsumerRecord::Member(member, _) => (MEMBER_KEY, Some(member.as_str())),
-            ConsumerRecord::TargetEpoch(_) => (TARGET_EPOCH_KEY, None),
-            ConsumerRecord::Target(member, _) => (TARGET_KEY, Some(member.as_str())),
-            ConsumerRecord::Current(member, _) => (CURRENT_KEY, Some(member.as_str())),
-            ConsumerRecord::Regex(regex, _) => (REGEX_KEY, Some(regex)),
+        let kind = match self {
+            ConsumerRecord::Group(_) => GROUP_KEY,
+            ConsumerRecord::Member(..) => MEMBER_KEY,
+            ConsumerRecord::TargetEpoch(_) => TARGET_EPOCH_KEY,
+            ConsumerRecord::Target(..) => TARGET_KEY,
+            ConsumerRecord::Current(..) => CURRENT_KEY,
+            ConsumerRecord::Regex(..) => REGEX_KEY,
+            ConsumerRecord::Topology(_) => unreachable!("only streams groups have a topology"),
+        };
+        self.key_of_kind(kind, group)
+    }
+
+    /// The keys of consumer groups, share groups and streams groups differ only in their kinds.
+    pub(super) fn key_of_kind(&self, kind: i16, group: &str) -> Vec<u8> {
+        let name = match self {
+            ConsumerRecord::Member(id, _)
+            | ConsumerRecord::Target(id, _)
+            | ConsumerRecord::Current(id, _) => Some(id.as_str()),
+            ConsumerRecord::Regex(regex, _) => Some(&**regex),
+            ConsumerRecord::Group(_)
+            | ConsumerRecord::TargetEpoch(_)
+            | ConsumerRecord::Topology(_) => None,
         };
         let mut out = Vec::new();
         out.put_i16(kind);
@@ -71,6 +86,7 @@ impl ConsumerRecord {
             }
             ConsumerRecord::Current(_, current) => put_current(&mut out, current.as_ref()?),
             ConsumerRecord::Regex(_, resolved) => put_regex(&mut out, resolved.as_ref()?),
+            ConsumerRecord::Topology(_) => unreachable!("only streams groups have a topology"),
         }
         Some(out)
     }
@@ -185,6 +201,7 @@ fn member_metadata(value: &mut Reader<'_>) -> Result<MemberMetadata, String> {
         rebalance_timeout_ms: value.i32("rebalance_timeout_ms")?,
         assignor: value.compact_nullable("server_assignor")?,
         classic: read_tag(value, CLASSIC_MEMBER_TAG, classic_member)?.flatten(),
+        streams: None,
     })
 }
 

@@ -59,6 +59,7 @@ impl ConsumerSettings {
     ) -> Timing {
         let (session_ms, heartbeat_ms) = match protocol {
             GroupProtocol::Share => image.share_timing_ms(group),
+            GroupProtocol::Streams => image.streams_timing_ms(group),
             _ => (
                 image
                     .session_timeout_ms(group)

@@ -21,7 +21,6 @@ pub const KEYS: RangeInclusive<i16> = MEMBER_KEY..=CURRENT_KEY;
 /// The only state that a member of a share group has.
 const STABLE: i8 = 0;
 
-/// It differs from a consumer group's key only in its kind.
 pub fn key(group: &GroupId, record: &ConsumerRecord) -> Vec<u8> {
     let kind = match record {
         ConsumerRecord::Member(..) => MEMBER_KEY,
@@ -29,11 +28,11 @@ pub fn key(group: &GroupId, record: &ConsumerRecord) -> Vec<u8> {
         ConsumerRecord::TargetEpoch(_) => TARGET_EPOCH_KEY,
         ConsumerRecord::Target(..) => TARGET_KEY,
         ConsumerRecord::Current(..) => CURRENT_KEY,
-        ConsumerRecord::Regex(..) => unreachable!("share groups subscribe only by name"),
+        ConsumerRecord::Regex(..) | ConsumerRecord::Topology(_) => {
+            unreachable!("share groups subscribe only by name")
+        }
     };
-    let mut key = record.key(group.as_str());
-    key[..2].copy_from_slice(&kind.to_be_bytes());
-    key
+    record.key_of_kind(kind, group.as_str())
 }
 
 pub fn value(record: &ConsumerRecord) -> Option<Vec<u8>> {
@@ -93,7 +92,7 @@ fn member_metadata(value: &mut Reader<'_>) -> Result<MemberMetadata, String> {
     })
 }
 
-fn group_epoch(value: &mut Reader<'_>) -> Result<GroupEpoch, String> {
+pub(super) fn group_epoch(value: &mut Reader<'_>) -> Result<GroupEpoch, String> {
     Ok(GroupEpoch {
         epoch: value.i32("epoch")?,
         metadata_hash: value.i64("metadata_hash")?,

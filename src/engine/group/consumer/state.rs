@@ -9,6 +9,7 @@ use super::stored::{
     ConsumerRecord, CurrentAssignment, GroupEpoch, MemberMetadata, MemberState, ResolvedRegex,
     TargetEpoch,
 };
+use super::streams::Topology;
 use super::Partitions;
 use klamm_model::{Timestamp, TopicId};
 
@@ -28,6 +29,17 @@ impl ConsumerMember {
         assigned.contains(topic, partition) || revoking.contains(topic, partition)
     }
 
+    /// Whether its assignment accounts for all that it reports. A standby task may have been promoted.
+    pub fn covers(&self, owned: &Partitions) -> bool {
+        let assigned = &self.current.assigned;
+        match self.metadata.streams {
+            Some(_) => owned
+                .difference(assigned)
+                .is_subset(&assigned.as_standbys()),
+            None => owned.is_subset(assigned),
+        }
+    }
+
     pub fn speaks_classic(&self) -> bool {
         self.metadata.classic.is_some()
     }
@@ -41,6 +53,7 @@ pub(in super::super) struct ConsumerState {
     members: Arc<BTreeMap<MemberId, Arc<ConsumerMember>>>,
     targets: Arc<BTreeMap<MemberId, Arc<Partitions>>>,
     regexes: Arc<BTreeMap<Arc<str>, Arc<ResolvedRegex>>>,
+    topology: Option<Arc<Topology>>,
 }
 
 impl ConsumerState {
@@ -59,6 +72,7 @@ impl ConsumerState {
             ConsumerRecord::TargetEpoch(target) => self.target = target,
             ConsumerRecord::Target(id, target) => set(&mut self.targets, id, target),
             ConsumerRecord::Regex(regex, resolved) => set(&mut self.regexes, regex, resolved),
+            ConsumerRecord::Topology(topology) => self.topology = topology,
         }
     }
 
@@ -119,6 +133,11 @@ impl ConsumerState {
         &self.regexes
     }
 
+    /// Only a streams group has one.
+    pub fn topology(&self) -> Option<&Arc<Topology>> {
+        self.topology.as_ref()
+    }
+
     /// Whether no member other than `but_for` owns the partition or still has to give it up.
     pub fn is_free(&self, topic: TopicId, partition: i32, but_for: &MemberId) -> bool {
         let mut others = self.members.iter().filter(|(id, _)| *id != but_for);
@@ -151,6 +170,8 @@ impl ConsumerState {
         };
         if self.members.is_empty() {
             ConsumerGroupState::Empty
+        } else if self.topology.is_some() && self.metadata_hash() == 0 {
+            ConsumerGroupState::NotReady
         } else if self.group.epoch > self.target_epoch() {
             ConsumerGroupState::Assigning
         } else if self.members.values().all(|member| has_arrived(member)) {
@@ -182,6 +203,11 @@ impl ConsumerState {
         records.extend(strays.map(|id| ConsumerRecord::Target(id.clone(), None)));
         let regexes = self.regexes.keys();
         records.extend(regexes.map(|regex| ConsumerRecord::Regex(regex.clone(), None)));
+        records.extend(
+            self.topology
+                .is_some()
+                .then_some(ConsumerRecord::Topology(None)),
+        );
         records.push(ConsumerRecord::TargetEpoch(None));
         records.push(ConsumerRecord::Group(None));
         records

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::super::MemberId;
+use super::streams::{StreamsMember, Topology};
 use super::Partitions;
 use klamm_model::{Timestamp, TopicId};
 
@@ -30,6 +31,8 @@ pub enum ConsumerRecord {
     Current(MemberId, Option<CurrentAssignment>),
     /// Kafka's `ConsumerGroupRegularExpression`, identified by the expression.
     Regex(Arc<str>, Option<ResolvedRegex>),
+    /// Kafka's `StreamsGroupTopology`.
+    Topology(Option<Arc<Topology>>),
 }
 
 impl ConsumerRecord {
@@ -46,6 +49,7 @@ impl ConsumerRecord {
             ConsumerRecord::Regex(_, Some(resolved)) => {
                 resolved.topics.iter().map(|name| name.len() + 2).sum()
             }
+            ConsumerRecord::Topology(Some(topology)) => topology.size(),
             _ => 0,
         };
         content + RECORD_WEIGHT
@@ -57,7 +61,7 @@ impl ConsumerRecord {
 pub struct GroupEpoch {
     /// Rises with each change that requires a new assignment. Never 0 in an existing group.
     pub epoch: i32,
-    /// A hash of the metadata of the subscribed topics when the epoch began.
+    /// A hash of the metadata of the subscribed topics when the epoch began. 0 in a streams group that isn't ready.
     pub metadata_hash: i64,
 }
 
@@ -91,6 +95,8 @@ pub struct MemberMetadata {
     pub assignor: Option<Arc<str>>,
     /// The additional data of a classic member. `None`: the member uses the consumer protocol.
     pub classic: Option<ClassicMember>,
+    /// `None` unless this is a streams group.
+    pub streams: Option<StreamsMember>,
 }
 
 impl MemberMetadata {
@@ -108,6 +114,7 @@ impl MemberMetadata {
             + self.client_host.len()
             + names
             + protocols.sum::<usize>()
+            + self.streams.as_ref().map_or(0, StreamsMember::size)
     }
 }
 

@@ -111,11 +111,9 @@ pub(super) fn metadata_hash(state: &ConsumerState, image: &MetadataImage) -> i64
             hash.add(&[]);
         }
     }
-    match (any, hash.0 as i64) {
-        (false, _) => 0,
-        // 0 is reserved for "no topics".
-        (true, 0) => 1,
-        (true, hash) => hash,
+    match any {
+        true => hash.nonzero(),
+        false => 0,
     }
 }
 
@@ -133,13 +131,18 @@ pub(super) fn racks_of<'a>(
 }
 
 /// 64-bit FNV-1a. The hash must be stable, because the next coordinator has to compute the same value.
-struct Fnv(u64);
+pub(super) struct Fnv(u64);
 
 impl Fnv {
-    const EMPTY: Fnv = Fnv(0xcbf2_9ce4_8422_2325);
+    pub const EMPTY: Fnv = Fnv(0xcbf2_9ce4_8422_2325);
+
+    /// 0 is reserved for a group that has nothing to assign.
+    pub fn nonzero(&self) -> i64 {
+        self.0.max(1) as i64
+    }
 
     /// Adds the length too, so that different lists of strings never produce the same bytes.
-    fn add(&mut self, bytes: &[u8]) {
+    pub fn add(&mut self, bytes: &[u8]) {
         let length = (bytes.len() as u64).to_be_bytes();
         for byte in length.iter().chain(bytes) {
             self.0 = (self.0 ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3);

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::super::assignor::{Assignor, GroupSpec, MemberSpec};
+use super::super::assignor::{Assignor, GroupAssignment, GroupSpec, MemberSpec};
 use super::super::MemberId;
 use super::draft::{Draft, Moment};
 use super::stored::{ConsumerRecord, TargetEpoch};
@@ -34,6 +34,11 @@ pub(super) fn retarget(draft: &mut Draft, moment: Moment<'_>) {
         GroupProtocol::Share => shared::assign(&spec),
         _ => assignor_of(draft.state(), moment.settings).assign(&spec),
     };
+    set_targets(draft, moment, targets);
+}
+
+/// Records the target assignment for the current group epoch.
+pub(super) fn set_targets(draft: &mut Draft, moment: Moment<'_>, targets: GroupAssignment) {
     for (id, target) in targets {
         let before = draft.state().targets().get(&id);
         if before.is_none_or(|before| **before != target) {

@@ -42,6 +42,14 @@ fn every_command() -> Vec<Named> {
         },
     ));
     commands.extend(remote_commands().map(|(name, it)| (name, MetadataCommand::Remote(it))));
+    commands.push((
+        "SetMetricsSubscription",
+        MetadataCommand::SetMetricsSubscription {
+            name: "s".into(),
+            set: [("a".into(), "b".into())].into(),
+            removed: ["c".into()].into(),
+        },
+    ));
     commands
 }
 

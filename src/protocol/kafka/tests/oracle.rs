@@ -17,7 +17,7 @@ fn oracle_key(api: ApiKey) -> OracleKey {
 }
 
 /// The version that the oracle uses for a request. It was made from Kafka 4.1. Some later versions have the
-/// layout of an earlier one; the others are tested field by field below, or with Java's share consumer and tools.
+/// layout of an earlier one; the others are tested field by field below, or with Java's clients and tools.
 fn request_version_of_oracle(api: ApiKey, version: i16) -> Option<i16> {
     match (api, version) {
         (ApiKey::Fetch, 18) => Some(17),
@@ -27,6 +27,9 @@ fn request_version_of_oracle(api: ApiKey, version: i16) -> Option<i16> {
         | (ApiKey::AddRaftVoter, 1)
         | (ApiKey::WriteTxnMarkers | ApiKey::ShareFetch | ApiKey::ShareAcknowledge, 2) => None,
         (ApiKey::DescribeShareGroupOffsets, 1) => Some(0),
+        (ApiKey::DeleteGroups, 3) => Some(2),
+        (ApiKey::ApiVersions, 5) | (ApiKey::TxnOffsetCommit, 6) => None,
+        _ if is_unknown_to_oracle(api) => None,
         _ => Some(version),
     }
 }
@@ -39,11 +42,23 @@ fn response_version_of_oracle(api: ApiKey, version: i16) -> Option<i16> {
         (ApiKey::AddRaftVoter, 1) => Some(0),
         (ApiKey::WriteTxnMarkers, 2) => Some(1),
         (ApiKey::ShareFetch, 2) => Some(1),
+        (ApiKey::ApiVersions, 5) => Some(4),
+        (ApiKey::DeleteGroups, 3) | (ApiKey::TxnOffsetCommit, 6) => None,
+        // Klamm never sends a token, and doesn't have its fields.
+        (ApiKey::DescribeDelegationToken, _) => None,
+        _ if is_unknown_to_oracle(api) => None,
         (ApiKey::DescribeLogDirs, 5)
         | (ApiKey::ShareAcknowledge, 2)
         | (ApiKey::DescribeShareGroupOffsets, 1) => None,
         _ => Some(version),
     }
+}
+
+fn is_unknown_to_oracle(api: ApiKey) -> bool {
+    matches!(
+        api,
+        ApiKey::StreamsGroupHeartbeat | ApiKey::StreamsGroupDescribe | ApiKey::UnregisterController
+    )
 }
 
 /// Lets the oracle decode a whole body and encode it again.
@@ -209,10 +224,10 @@ fn versions_that_the_oracle_lacks_match_kafkas_files() {
     assert_eq!(body, expected.concat());
 }
 
-/// Kafka 4.3 has the same codes as the oracle's 4.1.
+/// The oracle lacks the codes that Kafka 4.4 has added.
 #[test]
 fn every_error_code_has_kafkas_number_name_and_retriability() {
-    for number in -1..ErrorCode::UnexpectedOffset.code() {
+    for number in -1..ErrorCode::GroupDeletionFailed.code() {
         let ours = ErrorCode::from(number);
         match ResponseError::try_from_code(number) {
             None => assert_eq!(ours, ErrorCode::None),

@@ -10,7 +10,8 @@ use klamm_inspect::brokers;
 use klamm_inspect::names::closest;
 use klamm_model::BrokerId;
 use klamm_protocol::describe_configs::{
-    ConfigSource, DescribeConfigsResourceResult, SOURCE_DYNAMIC_GROUP_CONFIG,
+    ConfigSource, DescribeConfigsResourceResult, SOURCE_DYNAMIC_CLIENT_METRICS_CONFIG,
+    SOURCE_DYNAMIC_GROUP_CONFIG,
 };
 
 use super::{chosen_brokers, Owner};
@@ -80,15 +81,15 @@ pub async fn run(args: Args) -> Result<(), CliError> {
             .left("SETTING", |it| &it.name)
             .left("VALUE", |it| or_dash(it.value.as_ref()))
             .left("FROM", |it| it.source);
-        match args.owner.group {
-            Some(_) => table.text(),
-            None => table.left("BROKERS", |it| joined(&it.brokers)).text(),
+        match args.owner.is_brokers() {
+            false => table.text(),
+            true => table.left("BROKERS", |it| joined(&it.brokers)).text(),
         }
     })
 }
 
 pub(super) async fn settings_of(admin: &Admin, owner: &Owner) -> Result<Vec<Setting>, CliError> {
-    if owner.group.is_some() {
+    if !owner.is_brokers() {
         let configs = admin.describe_configs_of(&owner.scope()).await?;
         return Ok(configs.into_iter().map(Setting::from).collect());
     }
@@ -153,6 +154,7 @@ pub fn source_name(number: i8) -> &'static str {
         () if is(ConfigSource::DynamicDefaultBrokerConfig) => "cluster",
         () if is(ConfigSource::DynamicBrokerLoggerConfig) => "logger",
         () if number == SOURCE_DYNAMIC_GROUP_CONFIG => "group",
+        () if number == SOURCE_DYNAMIC_CLIENT_METRICS_CONFIG => "subscription",
         () if is(ConfigSource::StaticBrokerConfig) => "config file",
         () if is(ConfigSource::DefaultConfig) => "default",
         () => "unknown",

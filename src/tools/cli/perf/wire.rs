@@ -89,6 +89,7 @@ impl Wire {
         let versions = wire.call::<api_versions::Api>(&api_versions::Request {
             client_software_name: CLIENT_ID.into(),
             client_software_version: env!("CARGO_PKG_VERSION").into(),
+            ..Default::default()
         })?;
         check("ApiVersions", versions.error_code)?;
         if let Some(credentials) = security.credentials() {

@@ -5,6 +5,7 @@
 mod access;
 mod actors;
 mod bucket;
+mod clients;
 mod cluster;
 mod connectors;
 mod groups;
@@ -65,5 +66,6 @@ pub fn endpoints() -> Vec<Endpoint> {
         Endpoint::new(Change, "/quota/set", "Sets or removes one limit of a quota.", quotas::set),
         Endpoint::new(Read, "/actors", "The busiest actors of each node, by kind.", actors::list),
         Endpoint::new(Read, "/traces", "Where sampled Produce requests have spent their time.", actors::traces),
+        Endpoint::new(Read, "/clients", "The clients that send their metrics, and the values of one.", clients::list),
     ]
 }

@@ -2,6 +2,7 @@
 
 import { accessPage } from './pages/access.js';
 import { actorsPage } from './pages/actors.js';
+import { clientsPage } from './pages/clients.js';
 import { connectorsPage } from './pages/connectors.js';
 import { groupPage } from './pages/group.js';
 import { groupsPage } from './pages/groups.js';
@@ -20,6 +21,7 @@ export const PAGES = new Map(Object.entries({
   schemas: schemasPage,
   subject: subjectPage,
   connectors: connectorsPage,
+  clients: clientsPage,
   access: accessPage,
   actors: actorsPage,
 }));
@@ -31,6 +33,7 @@ export const SECTIONS = [
   { page: 'groups', label: 'Groups', icon: 'M3.5 5.5a2.5 2.5 0 1 0 5 0a2.5 2.5 0 1 0-5 0M1.5 14c0-5 9-5 9 0M11 3.5c2.5 .5 2.5 4 0 4.5M12.5 10.5c1.5 .8 2 2 2 3.5' },
   { page: 'schemas', label: 'Schemas', icon: 'M6 2.5c-4 0 0 5.5-4 5.5c4 0 0 5.5 4 5.5M10 2.5c4 0 0 5.5 4 5.5c-4 0 0 5.5-4 5.5' },
   { page: 'connectors', label: 'Connectors & queries', icon: 'M2 5h11l-2.5-2.5M14 11H3l2.5 2.5' },
+  { page: 'clients', label: 'Clients', icon: 'M2 3h12v8H2zM5.5 14h5M8 11v3' },
   { page: 'access', label: 'Access', icon: 'M3.5 7h9v7h-9zM5.5 7V4.5a2.5 2.5 0 0 1 5 0V7' },
   { page: 'actors', label: 'Actors', icon: 'M6.5 2h3v3h-3zM2 11h3v3H2zM11 11h3v3h-3zM8 5v3M3.5 11V8h9v3' },
 ];

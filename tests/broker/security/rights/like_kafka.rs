@@ -23,6 +23,11 @@ const ANSWERS: &str = concat!(
     "/tests/broker/security/rights/like_kafka.txt"
 );
 
+const VERSIONS: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/tests/broker/kafka_apis/versions.txt"
+);
+
 /// Sets of ACLs. Each ACL has its permission, operation, type of resource and pattern, and may have a principal other
 /// than alice, and a host. A pattern that ends with `-` is a prefix.
 const SCRIPT: &[&str] = &[
@@ -64,6 +69,7 @@ const SCRIPT: &[&str] = &[
 
 /// Starts Kafka with a listener for the administrator and one for alice.
 const START_KAFKA: &str = r##"
+kafka_pom=benches/pom.xml
 . tests/kafka/apache.sh
 bring_kafka && format_kafka "$1" 1 "1@$2" "$3" 1 || exit
 cat >>"$1/server.properties" <<END
@@ -178,9 +184,11 @@ fn write_the_answers_of_apache_kafka() {
     });
     let mut admin = Wire::kafka(plain.parse().unwrap()).unwrap();
     create_user(&mut admin, ALICE, PASSWORD);
+    let versions = crate::kafka_apis::versions::advertised(&mut admin);
     let world = World::new(admin);
     let mut alice = Wire::kafka(sasl.parse().unwrap()).unwrap();
     alice.log_in(ALICE, PASSWORD);
     let heading = std::fs::read_to_string(dir.path().join("heading")).unwrap();
+    std::fs::write(VERSIONS, heading.clone() + &versions).unwrap();
     std::fs::write(ANSWERS, heading + &run(world, alice)).unwrap();
 }

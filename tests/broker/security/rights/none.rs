@@ -35,6 +35,11 @@ fn check(api: ApiKey, answer: &Answer, world: &World) {
     if answer.label.ends_with("by id") {
         codes.remove(&ErrorCode::UnknownTopicId.code());
     }
+    // These are refused for everybody: the probe of PushTelemetry has no instance id.
+    codes.remove(&ErrorCode::DelegationTokenAuthDisabled.code());
+    if api == ApiKey::PushTelemetry {
+        codes.remove(&ErrorCode::InvalidRequest.code());
+    }
     let denials = BTreeSet::from(DENIALS.map(ErrorCode::code));
     assert!(codes.is_subset(&denials), "{label}: {response}");
     let is_refused = !codes.is_empty();

@@ -9,7 +9,7 @@ mod topics;
 mod transactions;
 
 use klamm::model::TopicId;
-use klamm::protocol::ApiKey;
+use klamm::protocol::{self as api, ApiKey};
 
 use super::answers::Asker;
 use super::world::{World, ORDERS, OTHER, TOPICS, UNKNOWN_ID};
@@ -55,7 +55,8 @@ probes! {
     DeleteGroups => groups::delete_groups,
     ConsumerGroupHeartbeat => groups::consumer_group_heartbeat,
     ConsumerGroupDescribe => groups::consumer_group_describe,
-
+    StreamsGroupHeartbeat => groups::streams_group_heartbeat,
+    StreamsGroupDescribe => groups::streams_group_describe,
     ShareGroupHeartbeat => queues::share_group_heartbeat,
     ShareGroupDescribe => queues::share_group_describe,
     ShareFetch => queues::share_fetch,
@@ -113,6 +114,18 @@ probes! {
     ListLags => activity::list_lags,
     DescribeTraces => activity::describe_traces,
     ActAs => activity::act_as,
+    CreateDelegationToken => with_defaults::<api::create_delegation_token::Api>,
+    RenewDelegationToken => with_defaults::<api::renew_delegation_token::Api>,
+    ExpireDelegationToken => with_defaults::<api::expire_delegation_token::Api>,
+    DescribeDelegationToken => with_defaults::<api::describe_delegation_token::Api>,
+    GetTelemetrySubscriptions => with_defaults::<api::get_telemetry_subscriptions::Api>,
+    PushTelemetry => with_defaults::<api::push_telemetry::Api>,
+    DescribeClientMetrics => with_defaults::<api::describe_client_metrics::Api>,
+    UnregisterController => with_defaults::<api::unregister_controller::Api>,
+}
+
+fn with_defaults<A: api::Api<Request: Default>>(asker: &mut Asker, _: &World) {
+    asker.ask::<A>("", A::Request::default());
 }
 
 /// Topics as the name and the id of a request.

@@ -25,6 +25,7 @@ pub(super) struct BatchRules {
     schemas: Option<(Arc<str>, SchemaRules)>,
     /// `None` if the topic ignores the headers for delays.
     delay_ms_max: Option<i64>,
+    decompressed_record_bytes_max: Option<usize>,
 }
 
 /// How far a batch is checked.
@@ -43,6 +44,7 @@ impl BatchRules {
         BatchRules {
             limits: limits(replicas, topic, now),
             delay_ms_max: topic.delay_ms_max,
+            decompressed_record_bytes_max: topic.decompressed_record_bytes_max,
             compression: compression(topic.compression),
             schemas: (!schemas.is_empty()).then(|| (name.into(), schemas)),
         }
@@ -59,12 +61,26 @@ impl BatchRules {
             };
             self.compression.is_none_or(|to| codec == Ok(to.codec))
                 && self.schemas.as_ref().is_none_or(has_schemas)
+                && (self.decompressed_record_bytes_max.is_none() || codec == Ok(Codec::None))
                 && (self.delay_ms_max.is_none()
                     || (codec == Ok(Codec::None) && self.check_delays(batch).is_ok()))
         };
         match batch {
             Checked::Valid(batch) if is_accepted(&batch) => Stage::Accepted(batch),
             batch => Stage::Pending(batch),
+        }
+    }
+
+    fn check_decompressed_sizes(&self, batch: &Batch) -> Result<(), RecordError> {
+        let is_compressed = batch.header().attributes.codec() != Ok(Codec::None);
+        let Some(max) = self.decompressed_record_bytes_max.filter(|_| is_compressed) else {
+            return Ok(());
+        };
+        match batch.records(self.limits.held_bytes_max)?.largest_size() {
+            size if size > max => Err(RecordError::Invalid(format!(
+                "a record has {size} bytes, but max.decompressed.message.bytes is {max}"
+            ))),
+            _ => Ok(()),
         }
     }
 
@@ -95,6 +111,7 @@ impl BatchRules {
             Checked::Valid(batch) => batch,
             Checked::Unread(unread) => unread.check()?,
         };
+        self.check_decompressed_sizes(&batch)?;
         self.check_delays(&batch)?;
         if let Some((topic, rules)) = &self.schemas {
             let records = batch.records(self.limits.held_bytes_max)?;

@@ -99,7 +99,7 @@ struct World {
     writes: VecDeque<(Vec<GroupRecord>, Purpose<usize>)>,
 }
 
-fn shard() -> Shard {
+pub fn shard() -> Shard {
     Shard::new(GroupSettings {
         min_session_timeout_ms: 6_000,
         max_session_timeout_ms: 60_000,

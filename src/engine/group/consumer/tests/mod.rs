@@ -3,3 +3,5 @@
 
 mod history;
 mod records;
+
+pub(super) use history::shard;

@@ -37,6 +37,7 @@ fn metadata() -> MemberMetadata {
         rebalance_timeout_ms: 7,
         assignor: None,
         classic: None,
+        streams: None,
     }
 }
 

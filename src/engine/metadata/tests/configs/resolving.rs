@@ -23,6 +23,7 @@ fn without_settings_kafkas_defaults_hold() {
     let config = TopicConfig::resolve(&BTreeMap::new(), &BrokerDefaults::default());
     let expected = TopicConfig {
         delay_ms_max: None,
+        decompressed_record_bytes_max: None,
         tier: None,
         cleanup_policy: CleanupPolicy::Delete,
         compression: Compression::Producer,
@@ -165,7 +166,7 @@ fn a_topics_own_setting_counts_before_the_brokers_and_that_before_the_default() 
         .map(|entry| (entry.key.name, entry))
         .collect();
     let of_kafka = TOPIC_CONFIG_KEYS.iter().filter(|key| {
-        !["confluent.", "errors.", "klamm."]
+        !["confluent.", "errors.", "klamm.", "max.decompressed."]
             .iter()
             .any(|it| key.name.starts_with(it))
     });

@@ -131,3 +131,22 @@ pub fn consumer_group_describe(asker: &mut Asker, _: &World) {
         with!(Request, group_ids: groups, include_authorized_operations: true),
     );
 }
+
+pub fn streams_group_heartbeat(asker: &mut Asker, _: &World) {
+    use api::streams_group_heartbeat::*;
+    for (label, topics) in [("", &TOPICS[..1]), ("with three", &TOPICS[..])] {
+        let part = with!(Subtopology, subtopology_id: "0".into(), source_topics: each(topics, |name| name));
+        asker.ask::<Api>(
+            label,
+            crate::streams_groups::join(CONSUMERS, "member", vec![part]),
+        );
+    }
+}
+
+pub fn streams_group_describe(asker: &mut Asker, _: &World) {
+    use api::streams_group_describe::*;
+    asker.ask::<Api>(
+        "",
+        with!(Request, group_ids: each(&[MISSING, OTHER_GROUP, CONSUMERS], |id| id)),
+    );
+}
