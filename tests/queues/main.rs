@@ -6,6 +6,7 @@ mod failures;
 mod groups;
 mod member;
 mod simulator;
+mod tools;
 mod waiting;
 mod workers;
 

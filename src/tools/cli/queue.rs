@@ -1,7 +1,7 @@
 //! `klamm queue`: topics as queues of jobs, which share groups work through.
 
-mod dead_letters;
 mod describe;
+mod redrive;
 mod work;
 
 use crate::error::CliError;
@@ -12,7 +12,7 @@ pub enum Command {
     #[command(visible_alias = "ls")]
     List(describe::List),
     Describe(describe::Args),
-    Redrive(dead_letters::Args),
+    Redrive(redrive::Args),
 }
 
 pub async fn run(command: Command) -> Result<(), CliError> {
@@ -20,6 +20,6 @@ pub async fn run(command: Command) -> Result<(), CliError> {
         Command::Work(args) => work::run(args).await,
         Command::List(args) => describe::list(args).await,
         Command::Describe(args) => describe::run(args).await,
-        Command::Redrive(args) => dead_letters::redrive(args).await,
+        Command::Redrive(args) => redrive::run(args).await,
     }
 }

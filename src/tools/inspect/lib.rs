@@ -6,6 +6,7 @@
 pub mod acls;
 pub mod brokers;
 pub mod commands;
+pub mod dead_letters;
 pub mod diagnosis;
 pub mod groups;
 pub mod names;

@@ -1,12 +1,14 @@
 //! `klamm queue list` and `describe`: the members of share groups, and what they have yet to do.
 
+use std::fmt::Display;
+
 use serde::Serialize;
 
-use super::dead_letters::DeadLetters;
 use crate::connection::Bootstrap;
 use crate::error::CliError;
 use crate::output::{counted, or_dash, Output, Table, Text};
 use klamm_client::Admin;
+use klamm_inspect::dead_letters::DeadLetters;
 
 /// List all share groups, with their unfinished records and dead letters
 #[derive(Debug, clap::Args)]
@@ -20,7 +22,7 @@ pub struct List {
 /// Show a share group's members, and its unfinished, locked and delayed records
 ///
 /// LOCKED and DELAYED are parts of UNFINISHED, and count only what members have reached so far. Dead letters
-/// are those in the group's topic for them since its last redrive.
+/// are counted from the group's last redrive on.
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// The group's ID
@@ -38,8 +40,19 @@ struct Described {
     unfinished: Option<i64>,
     dead_letter_topic: Option<String>,
     dead_letters: Option<u64>,
+    may_have_more_dead_letters: bool,
     members: Vec<Member>,
     partitions: Vec<Partition>,
+}
+
+impl Described {
+    /// Marks the number of dead letters if it is only a lower bound.
+    fn qualified(&self, count: impl Display) -> String {
+        match self.may_have_more_dead_letters {
+            true => format!("at least {count}"),
+            false => count.to_string(),
+        }
+    }
 }
 
 #[derive(Serialize)]
@@ -75,7 +88,7 @@ pub async fn list(args: List) -> Result<(), CliError> {
             .left("GROUP", |it| &it.group)
             .right("MEMBERS", |it| it.members.len())
             .right("UNFINISHED", |it| or_dash(it.unfinished))
-            .right("DEAD", |it| or_dash(it.dead_letters))
+            .right("DEAD", |it| it.qualified(or_dash(it.dead_letters)))
             .text()
     })
 }
@@ -96,10 +109,15 @@ async fn describe(admin: &Admin, group: &str) -> Result<Option<Described>, CliEr
     };
     // They need further rights.
     let dead = DeadLetters::of(admin, group).await.ok().flatten();
+    let count = match &dead {
+        Some(dead) => dead.count(admin).await.ok(),
+        None => None,
+    };
     Ok(Some(Described {
         group: group.into(),
         unfinished: queue.partitions.iter().map(|it| it.lag).sum(),
-        dead_letters: dead.as_ref().map(DeadLetters::count),
+        dead_letters: count.map(|it| it.found),
+        may_have_more_dead_letters: count.is_some_and(|it| it.is_partial),
         dead_letter_topic: dead.map(|it| it.topic),
         members: Vec::from_iter(queue.members.into_iter().map(|it| Member {
             member_id: it.member_id,
@@ -125,7 +143,10 @@ fn text(queue: &Described) -> Text {
         counted(queue.members.len() as u64, "member")
     );
     if let (Some(topic), Some(count)) = (&queue.dead_letter_topic, queue.dead_letters) {
-        heading += &format!(", {} in {topic}", counted(count, "dead letter"));
+        heading += &format!(
+            ", {} in {topic}",
+            queue.qualified(counted(count, "dead letter"))
+        );
     }
     let members = Table::new(&queue.members)
         .left("MEMBER", |it| &it.member_id)

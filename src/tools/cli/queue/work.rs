@@ -15,13 +15,13 @@ use futures_util::FutureExt;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
-use super::dead_letters;
 use crate::connection::Bootstrap;
 use crate::error::CliError;
 use crate::output::{inform, warn};
 use crate::signals::stop_signal;
 use crate::suggest;
 use klamm_client::{AcknowledgeType, Admin, ClientError, ConfigScope, QueueConsumer, QueueRecord};
+use klamm_inspect::dead_letters;
 use klamm_model::queue::DEAD_LETTER_TOPIC_CONFIG;
 use klamm_protocol::describe_configs::ConfigSource;
 use klamm_protocol::incremental_alter_configs::AlterConfigOp;

@@ -1,4 +1,4 @@
-//! A share group's dead letters, and `klamm queue redrive`. The consumer group `GROUP.redrive` remembers which are done.
+//! `klamm queue redrive`: writes a share group's dead letters to their topics again.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -7,17 +7,12 @@ use crate::connection::Bootstrap;
 use crate::error::CliError;
 use crate::output::{counted, print, warn};
 use klamm_client::raw::Raw;
-use klamm_client::{
-    Admin, Client, ClientError, ConfigScope, DeliveryFuture, Producer, ProducerConfig,
-    ProducerRecord,
-};
+use klamm_client::{Client, DeliveryFuture, Producer, ProducerConfig, ProducerRecord};
+use klamm_inspect::dead_letters::{origin, redrive_group, DeadLetters, READ_BYTES};
 use klamm_model::queue::{DEAD_LETTER_HEADER_PREFIX, DEAD_LETTER_TOPIC_CONFIG};
 use klamm_model::{Offset, KEEP_OFFSET};
-use klamm_protocol::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};
 use klamm_protocol::offset_commit::{self, OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use klamm_record::RecordView;
-
-const READ_BYTES: usize = 1 << 20;
 
 /// Write a share group's dead letters to their topics again, so that it retries them
 ///
@@ -31,57 +26,6 @@ pub struct Args {
     bootstrap: Bootstrap,
 }
 
-/// The part of a group's dead-letter topic that it hasn't redriven yet.
-pub struct DeadLetters {
-    pub topic: String,
-    partitions: Vec<(i32, Range<Offset>)>,
-}
-
-impl DeadLetters {
-    /// `None` if the group has no such topic configured.
-    pub async fn of(admin: &Admin, group: &str) -> Result<Option<DeadLetters>, ClientError> {
-        let Some(topic) = topic_of(admin, group).await? else {
-            return Ok(None);
-        };
-        let ends = match admin.describe_topic(&topic).await {
-            Err(error) if error.is_unknown_topic() => Vec::new(),
-            _ => admin.list_offsets(&topic, LATEST_TIMESTAMP).await?,
-        };
-        let (done, mut partitions) = (
-            admin.group_offsets(&redrive_group(group)).await?,
-            Vec::new(),
-        );
-        for (partition, end) in ends {
-            let first = admin
-                .list_offset(&topic, partition, EARLIEST_TIMESTAMP)
-                .await?;
-            let next = done
-                .get(&(topic.clone(), partition))
-                .map_or(first, |it| first.max(*it));
-            partitions.push((partition, next.min(end)..end));
-        }
-        Ok(Some(DeadLetters { topic, partitions }))
-    }
-
-    pub fn count(&self) -> u64 {
-        self.partitions
-            .iter()
-            .map(|(_, it)| (it.end - it.start) as u64)
-            .sum()
-    }
-}
-
-/// The name of the group's dead-letter topic, which may not exist yet.
-pub async fn topic_of(admin: &Admin, group: &str) -> Result<Option<String>, ClientError> {
-    let configs = admin
-        .describe_configs_of(&ConfigScope::Group(group.into()))
-        .await?;
-    let config = configs
-        .into_iter()
-        .find(|it| it.name == DEAD_LETTER_TOPIC_CONFIG);
-    Ok(config.and_then(|it| it.value).filter(|it| !it.is_empty()))
-}
-
 struct Redrive {
     client: Client,
     producer: Producer,
@@ -91,7 +35,7 @@ struct Redrive {
     written: u64,
 }
 
-pub async fn redrive(Args { group, bootstrap }: Args) -> Result<(), CliError> {
+pub async fn run(Args { group, bootstrap }: Args) -> Result<(), CliError> {
     let client = bootstrap.connect().await?;
     let Some(queue) = client.admin().describe_queue(&group).await? else {
         return Err(CliError::failed(format!("there is no share group {group}")));
@@ -161,19 +105,7 @@ impl Redrive {
     }
 
     async fn send(&self, letter: RecordView<'_>) -> Result<Option<DeliveryFuture>, CliError> {
-        let (added, own): (Vec<_>, Vec<_>) = letter
-            .headers
-            .iter()
-            .partition(|it| it.key.starts_with(DEAD_LETTER_HEADER_PREFIX));
-        let field = |name: &str| {
-            str::from_utf8(
-                added
-                    .iter()
-                    .rfind(|it| it.key[DEAD_LETTER_HEADER_PREFIX.len()..] == *name)?
-                    .value?,
-            )
-            .ok()
-        };
+        let field = |name| origin(&letter, name);
         if field("group") != Some(&self.group) {
             return Ok(None);
         }
@@ -186,6 +118,8 @@ impl Redrive {
             warn(&format!("skipped the dead letter at offset {}: it lacks its record, or the group doesn't read its topic", letter.offset));
             return Ok(None);
         };
+        let own = letter.headers.iter();
+        let own = Vec::from_iter(own.filter(|it| !it.key.starts_with(DEAD_LETTER_HEADER_PREFIX)));
         let record = ProducerRecord {
             partition: Some(*partition),
             key: letter.key,
@@ -236,8 +170,4 @@ impl Redrive {
             None => Ok(()),
         }
     }
-}
-
-fn redrive_group(group: &str) -> String {
-    format!("{group}.redrive")
 }
