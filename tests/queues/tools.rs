@@ -1,5 +1,6 @@
 //! What operators see of share groups, and how they reset one.
 
+use klamm::model::queue::AcknowledgeType::Accept;
 use klamm_harness::eventually;
 
 use crate::*;
@@ -22,4 +23,30 @@ fn groups_that_share_a_topic_count_only_their_own_dead_letters() {
     eventually("only one is left", || {
         has("others", ", 0 dead letters") && has("workers", ", 1 dead letter")
     });
+}
+
+#[test]
+fn a_reset_is_previewed_and_needs_an_empty_share_group() {
+    let queue = Queue::start(&[]);
+    let refuses = |line, cause| {
+        let error = queue.try_run(line).unwrap_err();
+        assert!(error.contains(cause), "{error}");
+    };
+    queue.append(5);
+    refuses("queue reset workers --to-earliest", "--topic");
+    queue.run("queue reset workers --topic jobs --to-offset 1 --execute");
+    let mut member = queue.join("a");
+    assert_eq!(member.fetch(9), [(1..=4, 1)]);
+    member.acknowledge(1..=4, Accept);
+    refuses(
+        "queue reset workers --shift-by -2 --execute",
+        "stop its members",
+    );
+    member.heartbeat(-1);
+    queue.run("queue reset workers --to-earliest");
+    queue.run("queue reset workers --shift-by -2 --execute");
+    assert_eq!(queue.join("b").fetch(9), [(3..=4, 1)]);
+
+    queue.run("group reset readers --topic jobs --to-earliest --execute");
+    refuses("queue reset readers --to-latest", "isn't a share group");
 }

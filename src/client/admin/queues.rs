@@ -1,8 +1,9 @@
 //! Share groups: their members, and what they have yet to do.
 
-use super::{check_code, members, only_result, Admin, GroupMember};
-use crate::ClientError;
+use super::{check_code, check_partition, members, only_result, Admin, GroupMember};
+use crate::{ClientError, GroupOffsets};
 use klamm_model::{ErrorCode, Offset};
+use klamm_protocol::alter_share_group_offsets as alter;
 use klamm_protocol::{describe_share_group_offsets as offsets, share_group_describe as describe};
 
 /// A share group.
@@ -69,7 +70,52 @@ impl Admin {
         }))
     }
 
-    async fn queue_partitions(&self, group: &str) -> Result<Vec<QueuePartition>, ClientError> {
+    /// Sets the start offsets of a share group without members, and creates it if it doesn't exist. All records from there on
+    /// are delivered as if for the first time. After an error for one partition, the others may have been set.
+    pub async fn set_queue_offsets(
+        &self,
+        group: &str,
+        starts: &GroupOffsets,
+    ) -> Result<(), ClientError> {
+        let starts = Vec::from_iter(starts);
+        let topics = starts.chunk_by(|(a, _), (b, _)| a.0 == b.0).map(|starts| {
+            let partitions = starts.iter().map(|(key, start)| alter::RequestPartition {
+                partition_index: key.1,
+                start_offset: **start,
+            });
+            alter::RequestTopic {
+                topic_name: starts[0].0 .0.clone(),
+                partitions: partitions.collect(),
+            }
+        });
+        let request = alter::Request {
+            group_id: group.into(),
+            topics: topics.collect(),
+        };
+        let response = self
+            .call_coordinator::<alter::Api>(group, &request, |it| Some(it.error_code))
+            .await?;
+        check_code(
+            format!("the coordinator of group {group}"),
+            "AlterShareGroupOffsets",
+            response.error_code,
+            response.error_message,
+        )?;
+        for topic in response.responses {
+            for it in topic.partitions {
+                check_partition(
+                    &topic.topic_name,
+                    it.partition_index,
+                    it.error_code,
+                    it.error_message,
+                )?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Only the partitions of [`Admin::describe_queue`]. Empty if there is no such share group.
+    pub async fn queue_partitions(&self, group: &str) -> Result<Vec<QueuePartition>, ClientError> {
         const API: &str = "DescribeShareGroupOffsets";
         let request = offsets::Request {
             groups: vec![offsets::RequestGroup {
@@ -87,6 +133,16 @@ impl Admin {
             found.error_code,
             found.error_message,
         )?;
+        for topic in &found.topics {
+            for it in &topic.partitions {
+                check_partition(
+                    &topic.topic_name,
+                    it.partition_index,
+                    it.error_code,
+                    it.error_message.clone(),
+                )?;
+            }
+        }
         Ok(Vec::from_iter(found.topics.into_iter().flat_map(|topic| {
             topic.partitions.into_iter().map(move |it| QueuePartition {
                 topic: topic.topic_name.clone(),

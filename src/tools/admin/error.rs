@@ -37,4 +37,7 @@ pub enum AdminError {
     /// The group is in this state, and not `Empty`.
     #[error("group {0} is in state {1}: stop its members first")]
     GroupNotEmpty(String, String),
+    /// The name belongs to a group of another kind.
+    #[error("group {0} isn't a share group")]
+    NotShareGroup(String),
 }

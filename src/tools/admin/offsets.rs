@@ -1,9 +1,9 @@
-//! Resets the committed offsets of a consumer group.
+//! Resets the committed offsets of a consumer group, or the start offsets of a share group.
 
 use std::collections::BTreeSet;
 
 use klamm_client::{Admin, ClientError, GroupOffsets};
-use klamm_model::{Offset, Timestamp};
+use klamm_model::{ErrorCode, Offset, Timestamp};
 use klamm_protocol::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};
 use serde::Serialize;
 
@@ -33,7 +33,7 @@ pub struct OffsetChange {
     pub topic: String,
     /// The partition's number.
     pub partition: i32,
-    /// The committed offset, or [`Offset::NONE`].
+    /// The committed offset or the start offset, or [`Offset::NONE`].
     pub from: Offset,
     /// The new offset.
     pub to: Offset,
@@ -47,9 +47,33 @@ pub async fn plan_reset(
     target: Target,
 ) -> Result<Vec<OffsetChange>, AdminError> {
     let committed = admin.group_offsets(group).await?;
+    plan(admin, &committed, topics, target).await
+}
+
+/// Like [`plan_reset`], for a share group. Without topics, it resets all partitions that the group has been assigned.
+pub async fn plan_queue_reset(
+    admin: &Admin,
+    group: &str,
+    topics: &[String],
+    target: Target,
+) -> Result<Vec<OffsetChange>, AdminError> {
+    if admin.group_members(group).await?.is_some() {
+        return Err(AdminError::NotShareGroup(group.to_owned()));
+    }
+    let partitions = admin.queue_partitions(group).await?.into_iter();
+    let starts = partitions.map(|it| ((it.topic, it.partition), it.start.unwrap_or(Offset::NONE)));
+    plan(admin, &starts.collect(), topics, target).await
+}
+
+async fn plan(
+    admin: &Admin,
+    current: &GroupOffsets,
+    topics: &[String],
+    target: Target,
+) -> Result<Vec<OffsetChange>, AdminError> {
     let mut partitions = BTreeSet::new();
     if topics.is_empty() {
-        partitions.extend(committed.keys().cloned());
+        partitions.extend(current.keys().cloned());
     }
     for topic in topics {
         let described = admin.describe_topic(topic).await?.partitions;
@@ -60,7 +84,7 @@ pub async fn plan_reset(
     }
     let mut changes = Vec::new();
     for key in partitions {
-        let from = committed.get(&key).copied();
+        let from = current.get(&key).copied().filter(|it| *it != Offset::NONE);
         changes.push(OffsetChange {
             from: from.unwrap_or(Offset::NONE),
             to: resolve(admin, &key, from, target).await?,
@@ -100,9 +124,25 @@ pub async fn reset(admin: &Admin, group: &str, plan: &[OffsetChange]) -> Result<
     if let Some(active) = known.filter(|it| it.state != "Empty") {
         return Err(AdminError::GroupNotEmpty(group.to_owned(), active.state));
     }
-    let offsets = plan
-        .iter()
-        .map(|it| ((it.topic.clone(), it.partition), it.to));
-    let offsets = GroupOffsets::from_iter(offsets);
-    Ok(admin.set_group_offsets(group, &offsets).await?)
+    Ok(admin.set_group_offsets(group, &new_offsets(plan)).await?)
+}
+
+/// Sets the planned start offsets of a share group. Fails if it has members.
+pub async fn reset_queue(
+    admin: &Admin,
+    group: &str,
+    plan: &[OffsetChange],
+) -> Result<(), AdminError> {
+    match admin.set_queue_offsets(group, &new_offsets(plan)).await {
+        Err(error) if error.code() == Some(ErrorCode::NonEmptyGroup) => {
+            Err(AdminError::GroupNotEmpty(group.to_owned(), "Stable".into()))
+        }
+        outcome => Ok(outcome?),
+    }
+}
+
+fn new_offsets(plan: &[OffsetChange]) -> GroupOffsets {
+    plan.iter()
+        .map(|it| ((it.topic.clone(), it.partition), it.to))
+        .collect()
 }

@@ -5,6 +5,7 @@ mod redrive;
 mod work;
 
 use crate::error::CliError;
+use crate::group::reset;
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
@@ -13,6 +14,11 @@ pub enum Command {
     List(describe::List),
     Describe(describe::Args),
     Redrive(redrive::Args),
+    /// Reset the start offsets of a share group that has no members. Without --execute, only show the changes
+    ///
+    /// All records from there on are delivered as if for the first time, including those that were finished.
+    /// A group that doesn't exist is created, without the configs that `klamm queue work` would give it.
+    Reset(reset::Args),
 }
 
 pub async fn run(command: Command) -> Result<(), CliError> {
@@ -21,5 +27,6 @@ pub async fn run(command: Command) -> Result<(), CliError> {
         Command::List(args) => describe::list(args).await,
         Command::Describe(args) => describe::run(args).await,
         Command::Redrive(args) => redrive::run(args).await,
+        Command::Reset(args) => reset::share_group(args).await,
     }
 }
