@@ -1,7 +1,7 @@
 //! What operators see of share groups, and how they reset one.
 
 use klamm::model::queue::AcknowledgeType::Accept;
-use klamm_harness::eventually;
+use klamm_harness::{eventually, http};
 
 use crate::*;
 
@@ -49,4 +49,27 @@ fn a_reset_is_previewed_and_needs_an_empty_share_group() {
 
     queue.run("group reset readers --topic jobs --to-earliest --execute");
     refuses("queue reset readers --to-latest", "isn't a share group");
+}
+
+#[test]
+fn the_lag_leaves_out_finished_records_behind_a_locked_one() {
+    let queue = Queue::start(&[]);
+    queue.append(5);
+    let mut member = queue.join("a");
+    member.fetch(3);
+    member.acknowledge(1..=2, Accept);
+    let expected = [
+        r#"klamm_share_group_lag{group="workers",partition="0",topic="jobs"} 3"#,
+        r#"klamm_share_group_lag_sum{group="workers",topic="jobs"} 3"#,
+    ];
+    eventually("the metrics have it", || {
+        let (_, metrics) = http::get(http::http_address(&queue.broker), "/metrics");
+        metrics
+            .lines()
+            .filter(|it| it.starts_with("klamm_share_group"))
+            .eq(expected)
+    });
+    eventually("the list of groups has it", || {
+        queue.run("group list --details").ends_with(" 3\n")
+    });
 }

@@ -21,11 +21,12 @@ use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
 /// How long to wait for the offsets of other nodes.
 const LEADER_WAIT: Duration = Duration::from_secs(1);
 /// They share the cost of waking their coordinator's thread, and leave room in its mailbox for clients.
-const GROUPS_AT_ONCE: usize = 25;
+pub const GROUPS_AT_ONCE: usize = 25;
 
 /// A group that this node coordinates.
 pub struct GroupOffsets {
     pub group: Arc<str>,
+    pub protocol: GroupProtocol,
     pub members: usize,
     /// A hash of its members' ids.
     pub membership: u64,
@@ -115,6 +116,7 @@ async fn offsets_of(coordinators: &Coordinators, group: &ListedGroup) -> Option<
     };
     Some(GroupOffsets {
         group: group.group.0.clone(),
+        protocol: group.protocol,
         members: members.len(),
         membership: BuildHasherDefault::<DefaultHasher>::new().hash_one(members),
         state: group.state,

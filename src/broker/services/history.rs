@@ -13,6 +13,7 @@ use klamm_actors::service::OnFailure;
 use klamm_api::activity::{Amounts, GroupReading, PartitionReading, TrafficReading};
 use klamm_api::ApiContext;
 use klamm_client::{Admin, TopicPartition};
+use klamm_engine::group::GroupProtocol;
 use klamm_inspect::groups::is_marker;
 use klamm_model::{Offset, Timestamp, Uptime};
 use klamm_platform::platform;
@@ -123,7 +124,9 @@ impl LastOffsets {
     }
 }
 
-fn readings(Groups { all, ends }: Groups) -> Vec<GroupReading> {
+fn readings(Groups { mut all, ends }: Groups) -> Vec<GroupReading> {
+    // Share groups commit no offsets, so they would never seem to lag.
+    all.retain(|it| it.protocol != GroupProtocol::Share);
     let readings = all.into_iter().map(|group| {
         let offsets = group.offsets.0.iter().flat_map(|(topic, offsets)| {
             let committed = offsets.iter().filter(|it| it.offset >= Offset::ZERO);

@@ -11,7 +11,7 @@ use klamm_client::{Admin, ClientError};
 use klamm_model::BrokerId;
 
 /// A broker that hangs must not hide the others for long.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Why each of these brokers gave no answer.
 pub type Missing = BTreeMap<BrokerId, String>;

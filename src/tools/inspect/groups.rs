@@ -3,10 +3,12 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
+use futures_util::future::join;
 use futures_util::stream::{self, StreamExt};
+use tokio::time::timeout;
 
-use crate::brokers::{ask, Missing};
-use klamm_client::{Admin, ClientError, GroupOffsets, Isolation, TopicPartition};
+use crate::brokers::{ask, Missing, ANSWER_TIMEOUT};
+use klamm_client::{Admin, ClientError, GroupOffsets, Isolation, QueuePartition, TopicPartition};
 use klamm_model::{BrokerId, Offset};
 use klamm_protocol::list_groups::ListedGroup;
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
@@ -18,13 +20,16 @@ const GROUPS_PER_REQUEST: usize = 1000;
 /// How many partitions are read to see whether they end with a marker, and how many of them at once.
 const MARKER_CHECKS_MAX: usize = 1000;
 const MARKER_CHECKS_AT_ONCE: usize = 16;
+/// Each share group takes its own request.
+const QUEUES_AT_ONCE: usize = 16;
 
 pub struct Group {
     pub listed: ListedGroup,
     pub coordinator: BrokerId,
-    /// Those in which it has committed, sorted.
+    /// Those in which it has offsets, sorted.
     pub topics: Vec<String>,
-    /// The offsets after its committed ones. `None` if it has none, or if the end of a partition isn't known.
+    /// The offsets after its committed ones, or a share group's unfinished ones. `None` if it has no offsets, or if the end
+    /// of a partition isn't known.
     pub lag: Option<u64>,
     is_looked_up: bool,
 }
@@ -85,6 +90,45 @@ pub async fn add_lags(admin: &Admin, groups: &mut [Group]) -> Missing {
 }
 
 async fn look_up(admin: &Admin, groups: Vec<&mut Group>) -> Missing {
+    let (queues, others) = groups
+        .into_iter()
+        .partition(|it| it.listed.group_type == "share");
+    join(
+        look_up_committed(admin, others),
+        look_up_queues(admin, queues),
+    )
+    .await
+    .0
+}
+
+async fn look_up_queues(admin: &Admin, groups: Vec<&mut Group>) {
+    let each = Vec::from_iter(groups.into_iter().map(|it| look_up_queue(admin, it)));
+    _ = timeout(
+        ANSWER_TIMEOUT,
+        stream::iter(each).buffer_unordered(QUEUES_AT_ONCE).count(),
+    )
+    .await;
+}
+
+async fn look_up_queue(admin: &Admin, group: &mut Group) {
+    group.is_looked_up = true;
+    let mut partitions = admin
+        .queue_partitions(&group.listed.group_id)
+        .await
+        .unwrap_or_default();
+    partitions.retain(|it| it.start.is_some());
+    group.lag = unfinished(&partitions).map(i64::unsigned_abs);
+    group.topics = partitions.into_iter().map(|it| it.topic).collect();
+    group.topics.dedup();
+}
+
+/// A share group's lag in the partitions that it has started. `None` if there are none, or if that of one isn't known.
+pub fn unfinished(partitions: &[QueuePartition]) -> Option<i64> {
+    let started = partitions.iter().filter(|it| it.start.is_some());
+    started.map(|it| it.lag).reduce(|a, b| Some(a? + b?))?
+}
+
+async fn look_up_committed(admin: &Admin, groups: Vec<&mut Group>) -> Missing {
     let (mut committed, missing) = committed_offsets(admin, &groups).await;
     let places = committed.values().flat_map(GroupOffsets::keys);
     let wanted = BTreeSet::from_iter(places).into_iter();

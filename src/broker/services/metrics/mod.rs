@@ -43,6 +43,7 @@ use tokio::sync::Mutex;
 use crate::blocking::BlockingJobs;
 use crate::groups::{collect, Groups};
 use crate::{NodeHandle, Setup};
+use queues::Queues;
 use selection::Selection;
 use threads::ThreadLoad;
 
@@ -110,7 +111,12 @@ pub fn install(setup: &mut Setup<'_>) {
 }
 
 impl Metrics {
-    fn text(&self, context: &ApiContext, groups: &Groups) -> prometheus::Result<String> {
+    fn text(
+        &self,
+        context: &ApiContext,
+        groups: &Groups,
+        queues: &Queues,
+    ) -> prometheus::Result<String> {
         let mut all = topics::of_cluster(&context.cluster);
         if self.detail == Detail::Partitions {
             let selection = Selection::of(&context.replicas.partitions.current());
@@ -118,7 +124,8 @@ impl Metrics {
             all.extend(broker::of_partitions(&context.replicas, &selection));
         }
         all.extend(groups::series(groups, self.detail));
-        all.extend(queues::series(context.coordinators.shares.counts()));
+        all.extend(queues::lags(queues, &context.cluster.image(), self.detail));
+        all.extend(queues::counters(context.coordinators.shares.counts()));
         all.extend(broker::traffic(&context.replicas));
         all.extend(broker::totals(&context.replicas));
         all.extend(integrity::series(context.replicas.integrity.totals()));
@@ -154,8 +161,9 @@ async fn answer(
     }
     let _turn = metrics.turn.lock().await;
     let groups = collect(broker).await;
+    let queues = queues::collect(&broker.context.coordinators.shares, &groups).await;
     let (shared, context) = (metrics.clone(), broker.context.clone());
-    let write = move || shared.text(&context, &groups);
+    let write = move || shared.text(&context, &groups, &queues);
     let error = match metrics.writer.run(write).await {
         Ok(Ok(text)) => return Ok(([(CONTENT_TYPE, TEXT_FORMAT)], text).into_response()),
         Ok(Err(error)) => error.to_string(),
