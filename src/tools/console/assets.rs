@@ -45,6 +45,7 @@ const FILES: &[(&str, &str)] = files![
     "pages/group.js",
     "pages/groups.js",
     "pages/overview.js",
+    "pages/queue.js",
     "pages/record.js",
     "pages/record_list.js",
     "pages/records.js",

@@ -16,7 +16,7 @@ pub const READ_BYTES: usize = 1 << 20;
 /// The topic may be of any size.
 const COUNT_TIMEOUT: Duration = Duration::from_secs(2);
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 pub struct Count {
     pub found: u64,
     /// Whether there may be more, since the time didn't suffice to read all.

@@ -1,4 +1,4 @@
-//! Lists, describes, resets and deletes consumer groups.
+//! Lists, resets and deletes groups, and describes consumer groups.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use super::values::{containing, Int64, Named, Page};
 use crate::call::{Call, Changed};
 use crate::error::{ApiError, Result};
 use klamm_admin::offsets::{self, Target};
-use klamm_client::{PartitionLag, StartAt};
+use klamm_client::{GroupMember, PartitionLag, StartAt};
 use klamm_inspect::commands::Command;
 use klamm_inspect::diagnosis::{diagnose, Cause};
 use klamm_inspect::groups;
@@ -44,12 +44,12 @@ pub struct GroupSummary {
     name: String,
     /// As Kafka names it, such as `Stable` or `Empty`.
     state: String,
-    /// `classic` or `consumer`.
+    /// `classic`, `consumer`, or `share` for a queue.
     protocol: String,
     coordinator: i32,
-    /// Those in which it has committed offsets.
+    /// Those in which it has offsets.
     topics: Vec<String>,
-    /// Null without committed offsets, and while a partition has no leader.
+    /// For a share group, its unfinished offsets. Null without offsets, and while a partition has no leader.
     lag: Option<Int64>,
     /// How long its oldest unread record has waited, by the last sample of its history. Null without a lag or a sample.
     behind_seconds: Option<f64>,
@@ -98,12 +98,12 @@ async fn behind_seconds(call: &Call, group: &groups::Group) -> Option<f64> {
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DescribeGroup {
-    name: String,
+    pub name: String,
     /// The number of partitions to skip.
     #[serde(default)]
-    offset: usize,
+    pub offset: usize,
     /// At most 1,000; by default 100.
-    limit: Option<usize>,
+    pub limit: Option<usize>,
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -137,7 +137,7 @@ struct Diagnosis {
 }
 
 #[derive(Serialize, JsonSchema)]
-struct Member {
+pub struct Member {
     id: String,
     instance_id: Option<String>,
     client_id: String,
@@ -167,13 +167,6 @@ pub async fn describe(call: &Call, input: DescribeGroup) -> Result<GroupDetails>
     let lag = committed.iter().map(|it| it.records()).sum::<Option<i64>>();
     let mut topics = Vec::from_iter(lags.iter().map(|it| it.topic.to_string()));
     topics.dedup();
-    let members = group.members.into_iter().map(|member| Member {
-        id: member.member_id,
-        instance_id: member.instance_id,
-        client_id: member.client_id,
-        host: member.host.trim_start_matches('/').to_owned(),
-        partitions: member.owns.len(),
-    });
     Ok(GroupDetails {
         rights: call.rights(Resource::group(&group.group_id)),
         name: group.group_id,
@@ -192,11 +185,23 @@ pub async fn describe(call: &Call, input: DescribeGroup) -> Result<GroupDetails>
             evidence: diagnosis.evidence,
             remedy: diagnosis.remedy,
         },
-        members: members.collect(),
+        members: group.members.into_iter().map(Member::from).collect(),
         topics,
         partitions: Page::of(lags, input.offset, input.limit)
             .map(Default::default(), Progress::from),
     })
+}
+
+impl From<GroupMember> for Member {
+    fn from(member: GroupMember) -> Member {
+        Member {
+            id: member.member_id,
+            instance_id: member.instance_id,
+            client_id: member.client_id,
+            host: member.host.trim_start_matches('/').to_owned(),
+            partitions: member.owns.len(),
+        }
+    }
 }
 
 impl From<PartitionLag> for Progress {
@@ -240,16 +245,29 @@ struct OffsetChange {
 }
 
 pub async fn reset(call: &Call, input: ResetGroup) -> Result<Reset> {
-    let command =
-        (Command::new("group reset").operand(&input.name)).options("--topic", &input.topic);
-    let (target, command) = target(input.to.trim(), command)?;
-    let plan =
-        offsets::plan_reset(&call.admin, &input.name, input.topic.as_slice(), target).await?;
+    let (admin, name, topics) = (&call.admin, &input.name, input.topic.as_slice());
+    let is_queue = matches!(admin.describe_queue(name).await, Ok(Some(_)));
+    let command = Command::new(if is_queue {
+        "queue reset"
+    } else {
+        "group reset"
+    });
+    let (target, command) = target(
+        input.to.trim(),
+        command.operand(name).options("--topic", &input.topic),
+    )?;
+    let plan = match is_queue {
+        true => offsets::plan_queue_reset(admin, name, topics, target).await?,
+        false => offsets::plan_reset(admin, name, topics, target).await?,
+    };
     if let Target::Offset(offset) = target {
         check_not_timestamp(offset, plan.iter().map(|it| it.to)).map_err(ApiError::invalid)?;
     }
     let reset = async {
-        offsets::reset(&call.admin, &input.name, &plan).await?;
+        match is_queue {
+            true => offsets::reset_queue(admin, name, &plan).await?,
+            false => offsets::reset(admin, name, &plan).await?,
+        }
         Ok(vec![format!("Reset {}.", plural(plan.len(), "offset"))])
     };
     let changed = call.change(command.flag("--execute"), reset).await?;

@@ -14,6 +14,7 @@ mod integrity;
 mod jobs;
 mod produce;
 mod queries;
+mod queues;
 mod quotas;
 mod records;
 mod schemas;
@@ -42,11 +43,13 @@ pub fn endpoints() -> Vec<Endpoint> {
         Endpoint::new(Search, "/records/export", "A page of records as JSON Lines, the oldest first.", records::export),
         Endpoint::new(Read, "/record", "A whole record.", records::describe),
         Endpoint::new(Change, "/record/produce", "Writes a record.", produce::produce),
-        Endpoint::new(Read, "/groups", "A page of the consumer groups, with their lags.", groups::list),
+        Endpoint::new(Read, "/groups", "A page of the consumer groups and share groups, with their lags.", groups::list),
         Endpoint::new(Read, "/group", "A group's members and offsets, and why it lags.", groups::describe),
         Endpoint::new(Read, "/group/history", "A group's lag in the last hour.", history::of_group),
         Endpoint::new(Change, "/group/reset", "Resets the offsets of a group without members. A dry run shows them.", groups::reset),
         Endpoint::new(Change, "/group/delete", "Deletes a group without members.", groups::delete),
+        Endpoint::new(Read, "/queue", "A share group's members, and its waiting, locked and delayed records.", queues::describe),
+        Endpoint::new(Read, "/queue/dead", "Counts a share group's dead letters since its last redrive, for up to two seconds.", queues::dead_letters),
         Endpoint::new(Read, "/subjects", "A page of the schema registry's subjects.", schemas::list),
         Endpoint::new(Read, "/subject", "A subject's versions.", schemas::describe),
         Endpoint::new(Change, "/subject/register", "Registers a schema. A dry run checks its compatibility.", schemas::register),

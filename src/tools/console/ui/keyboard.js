@@ -5,6 +5,7 @@ import { closeDialog, hasDialog, openDialog } from './dialog.js';
 import { h, redraw, valueOf } from './dom.js';
 import { go, link, parameter, replace } from './location.js';
 import { SECTIONS } from './pages.js';
+import { pageOfGroup } from './pages/groups.js';
 import { facts, name } from './widgets.js';
 
 const MATCHES_OF_KIND = 5;
@@ -65,12 +66,11 @@ export function openJump() {
   openDialog('Jump to', () => {
     const query = { search: state.search, limit: MATCHES_OF_KIND };
     const isFound = (/** @type {{ label: string }} */ it) => it.label.toLowerCase().includes(state.search.trim().toLowerCase());
-    const named = (/** @type {string} */ page, /** @type {{ items: { name: string }[] } | undefined} */ list) =>
-      (list?.items ?? []).map((it) => ({ kind: page, label: it.name, address: link(page, { name: it.name }) }));
+    const named = (/** @type {string} */ page, /** @type {string} */ label) => ({ kind: page, label, address: link(page, { name: label }) });
     const targets = [
       ...SECTIONS.map((it) => ({ kind: 'page', label: it.label, address: link(it.page) })),
-      ...named('topic', watch('/topics', query, 60_000).data),
-      ...named('group', watch('/groups', query, 60_000).data),
+      ...(watch('/topics', query, 60_000).data?.items ?? []).map((it) => named('topic', it.name)),
+      ...(watch('/groups', query, 60_000).data?.items ?? []).map((it) => named(pageOfGroup(it), it.name)),
     ].filter(isFound);
     const oninput = (/** @type {Event} */ event) => {
       Object.assign(state, { search: valueOf(event), chosen: 0 });

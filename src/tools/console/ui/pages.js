@@ -7,6 +7,7 @@ import { connectorsPage } from './pages/connectors.js';
 import { groupPage } from './pages/group.js';
 import { groupsPage } from './pages/groups.js';
 import { overviewPage } from './pages/overview.js';
+import { queuePage } from './pages/queue.js';
 import { schemasPage, subjectPage } from './pages/schemas.js';
 import { topicPage } from './pages/topic.js';
 import { topicsPage } from './pages/topics.js';
@@ -18,6 +19,7 @@ export const PAGES = new Map(Object.entries({
   topic: topicPage,
   groups: groupsPage,
   group: groupPage,
+  queue: queuePage,
   schemas: schemasPage,
   subject: subjectPage,
   connectors: connectorsPage,

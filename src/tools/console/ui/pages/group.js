@@ -64,8 +64,8 @@ function offsets({ partitions, members: all }) {
   ], { key: (it) => `${it.topic}-${it.partition}`, href: (it) => link('topic', { name: it.topic, partition: it.partition, from: it.committed }) })), pager(partitions)];
 }
 
-/** @param {Schemas['GroupDetails']} group */
-function members({ members: all, assignor }) {
+/** @param {{ members: Schemas['Member'][], assignor?: string }} group */
+export function members({ members: all, assignor }) {
   const rows = table('Members', all.toSorted((a, b) => a.client_id.localeCompare(b.client_id)), [
     { title: 'Client', cell: (it) => name(it.client_id), kind: 'wide' },
     { title: 'Member', cell: (it) => h('span.mono.muted', null, name(it.instance_id ?? it.id)), kind: 'wide extra' },
@@ -75,8 +75,8 @@ function members({ members: all, assignor }) {
   return panel('Members', assignor && h('span.muted', null, `Assigned by ${assignor}`), all.length ? rows : empty('No members', 'No consumer is in this group now.'));
 }
 
-/** @param {Schemas['GroupDetails']} group */
-function resetButton({ name: group, topics, rights, members: all }) {
+/** @param {Schemas['GroupDetails' | 'QueueDetails']} group */
+export function resetButton({ name: group, topics, rights, members: all }) {
   const reset = () => openChange({
     title: `Reset the offsets of ${group}`,
     path: '/group/reset',
@@ -104,12 +104,12 @@ function effect({ from, to }) {
   return distance > 0n ? `skips ${integer(String(distance))}` : `reads ${integer(String(-distance))} again`;
 }
 
-/** @param {Schemas['GroupDetails']} group */
-function deleteButton({ name: group, rights }) {
+/** @param {Schemas['GroupDetails' | 'QueueDetails']} group */
+export function deleteButton({ name: group, rights }) {
   const remove = () => openChange({
     title: `Delete ${group}`,
     path: '/group/delete',
-    warning: 'This deletes the group’s committed offsets. It can’t be undone.',
+    warning: 'This deletes the group’s offsets. It can’t be undone.',
     input: () => ({ name: group }),
     confirm: group,
     submit: 'Delete',

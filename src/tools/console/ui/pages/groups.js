@@ -1,4 +1,4 @@
-// The list of consumer groups.
+// The list of consumer groups and share groups.
 
 import { watch } from '../api.js';
 import { h } from '../dom.js';
@@ -31,7 +31,12 @@ export function groupTable(groups) {
     { title: 'Protocol', cell: (it) => it.protocol, kind: 'extra' },
     { title: 'Behind', cell: (it) => h('span', { class: Number(it.behind_seconds) >= LATE_SECONDS && 'attention' }, duration(it.behind_seconds)), kind: 'number' },
     { title: 'Lag', cell: (it) => lagBar(it.lag, most), kind: 'number', sort: 'lag' },
-  ], { key: (it) => it.name, href: (it) => link('group', { name: it.name }) });
+  ], { key: (it) => it.name, href: (it) => link(pageOfGroup(it), { name: it.name }) });
+}
+
+/** @param {Schemas['GroupSummary']} group */
+export function pageOfGroup({ protocol }) {
+  return protocol === 'share' ? 'queue' : 'group';
 }
 
 /** @param {string | null} lag @param {number} most */
