@@ -8,6 +8,7 @@ mod cutover;
 mod faults;
 mod groups;
 mod kafka;
+mod queues;
 mod records;
 mod stages;
 mod state;

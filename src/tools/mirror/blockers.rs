@@ -173,11 +173,7 @@ fn group_blocker(
     activity: Activity,
     quiet: Duration,
 ) -> Option<Blocker> {
-    let (kind, text) = if group.is_share_group {
-        let text = "is a share group with members at the source. \
-                    Stop them, or name it in --exclude-groups if it reads none of these topics";
-        (BlockerKind::Reads, text.to_owned())
-    } else if group.is_active_at_source {
+    let (kind, text) = if group.is_active_at_source {
         let named = group.members.iter().take(MEMBERS_NAMED_MAX);
         let named = named.map(|it| format!(", {} at {}", it.client_id, it.host));
         let more = group.members.len().checked_sub(MEMBERS_NAMED_MAX + 1);
@@ -202,7 +198,7 @@ fn group_blocker(
     } else if group.has_offsets_to_copy && group.has_moved {
         let text = "lacks offsets at the target, which can't be copied while it has members there";
         (BlockerKind::GroupOffsets, text.to_owned())
-    } else if group.has_offsets_to_copy {
+    } else if group.has_offsets_to_copy && group.queue.is_none() {
         (BlockerKind::Pending, "still being copied".to_owned())
     } else {
         return None;

@@ -3,12 +3,14 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use klamm_model::queue::DEAD_LETTER_TOPIC_CONFIG;
 use klamm_model::{plural, MIRROR_CUT_OVER_CONFIG};
 use serde::Serialize;
 use tokio::time::{sleep, Instant};
 
 use crate::blockers::Watch;
 use crate::cluster::{concurrently, Bound};
+use crate::groups::queues;
 use crate::topics::{set_config, Survey};
 use crate::verify::Verifier;
 use crate::{
@@ -142,12 +144,14 @@ impl Cutover {
         verdict
     }
 
-    /// Turns the mirrors into ordinary topics. The verdict must have no blockers. It can be repeated after an error.
+    /// Copies the share groups, and turns the mirrors into ordinary topics. The verdict must have no blockers. It can be
+    /// repeated after an error.
     ///
     /// A producer may still write to the source meanwhile, so the source's ends are checked before and after.
     pub async fn finish(self, verdict: &mut Verdict) -> Result<(), Error> {
         assert!(verdict.blockers.is_empty(), "it isn't safe to switch");
         let (mirror, report) = (&self.mirror, &mut verdict.report);
+        let dead_letter_topics = queues::copy(&mirror.target, report).await?;
         let registries = mirror.settings.registries.as_ref();
         let registries = registries.filter(|_| !report.is_cut_over());
         if let Some(registries) = registries {
@@ -160,10 +164,36 @@ impl Cutover {
         if let Some(registries) = registries {
             registries.set_mode(&["mode"], "READWRITE").await?;
         }
-        let mirrors = (report.topics.iter_mut()).filter(|topic| topic.state == TopicState::Mirror);
+        // A repeated cut-over finds a share group only while its topics are mirrors, so those come last.
+        self.make_writable(report, |topic| {
+            dead_letter_topics.values().any(|it| it == topic)
+        })
+        .await?;
+        for (group, topic) in &dead_letter_topics {
+            queues::set_config(
+                &mirror.target,
+                group,
+                DEAD_LETTER_TOPIC_CONFIG,
+                topic,
+                report,
+            )
+            .await?;
+        }
+        self.make_writable(report, |_| true).await?;
+        let consequence = "during the cut-over. The target is writable, and may lack these records";
+        self.check_unchanged(report, consequence).await
+    }
+
+    async fn make_writable(
+        &self,
+        report: &mut Report,
+        is_chosen: impl Fn(&str) -> bool,
+    ) -> Result<(), Error> {
+        let mirrors = (report.topics.iter_mut())
+            .filter(|topic| topic.state == TopicState::Mirror && is_chosen(&topic.name));
         let each = mirrors.map(|topic| async {
             set_config(
-                &mirror.target,
+                &self.mirror.target,
                 &topic.name,
                 MIRROR_CUT_OVER_CONFIG,
                 "true".into(),
@@ -179,8 +209,7 @@ impl Cutover {
                 "can't cut over {topics}, so run the command again: {first}"
             )));
         }
-        let consequence = "during the cut-over. The target is writable, and may lack these records";
-        self.check_unchanged(report, consequence).await
+        Ok(())
     }
 
     async fn check_unchanged(&self, report: &Report, consequence: &str) -> Result<(), Error> {

@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::sync::Arc;
 
-use klamm_client::TopicPartition;
+use klamm_client::{GroupMember, TopicPartition};
 use klamm_model::{plural, Offset};
 use serde::Serialize;
+
+use crate::groups::queues::QueueCopy;
 
 /// The state of everything that is selected.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -77,7 +79,7 @@ pub struct PartitionReport {
     pub(crate) is_new: bool,
 }
 
-/// A consumer group, as far as it concerns the mirror topics.
+/// A consumer group or a share group, as far as it concerns the mirror topics.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct GroupReport {
     /// Its id in both clusters.
@@ -99,8 +101,9 @@ pub struct GroupReport {
     pub partitions_kept: usize,
     #[serde(skip)]
     pub(crate) has_offsets_to_copy: bool,
+    /// `None` unless it is a share group.
     #[serde(skip)]
-    pub(crate) is_share_group: bool,
+    pub(crate) queue: Option<QueueCopy>,
     #[serde(skip)]
     pub(crate) source_offsets: BTreeMap<TopicPartition, Offset>,
 }
@@ -108,8 +111,8 @@ pub struct GroupReport {
 impl GroupReport {
     /// How the target's offsets differ from the source's, such as "behind in 2 partitions". Empty if they don't.
     pub fn difference(&self) -> String {
-        if self.is_share_group {
-            return "not copied".into();
+        if self.queue.is_some() && self.has_offsets_to_copy && self.partitions_kept == 0 {
+            return "copied at the cut-over".into();
         }
         let counts = [
             ("ahead", self.partitions_ahead),
@@ -128,6 +131,17 @@ pub struct Member {
     pub client_id: String,
     /// Where it connects from.
     pub host: String,
+}
+
+impl Member {
+    pub(crate) fn sorted(members: Vec<GroupMember>) -> Vec<Member> {
+        let mut members = Vec::from_iter(members.into_iter().map(|member| Member {
+            client_id: member.client_id,
+            host: member.host.trim_start_matches('/').to_owned(),
+        }));
+        members.sort();
+        members
+    }
 }
 
 impl Report {

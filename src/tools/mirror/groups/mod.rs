@@ -4,6 +4,7 @@
 //! So any mirror can tell which offsets are the target's own, and none can overwrite them.
 
 mod observe;
+pub mod queues;
 mod requests;
 
 use std::collections::BTreeMap;
@@ -130,6 +131,11 @@ pub fn report(groups: &[Group], report: &mut Report) {
             let text = format_args!("the mirror leaves its offsets at the target in {partitions}");
             report.note(format_args!("group {}", found.name), text);
         }
+        if let Some(queue) = found.queue.as_ref().filter(|it| it.unstarted > 0) {
+            let partitions = plural(queue.unstarted, "partition");
+            let text = format_args!("the source has no start offset in {partitions}, so share.auto.offset.reset may skip records");
+            report.note(format_args!("group {}", found.name), text);
+        }
         report.groups.push(found);
     }
 }
@@ -143,7 +149,8 @@ pub struct OffsetSync {
 impl OffsetSync {
     pub async fn run(&mut self, target: &Cluster, groups: &mut [Group], report: &mut Report) {
         let scope = self.scope();
-        let each = groups.iter_mut().map(|group| async move {
+        let consumers = groups.iter_mut().filter(|it| it.report.queue.is_none());
+        let each = consumers.map(|group| async move {
             let error = group.sync(target, scope).await.err()?;
             Some((&group.report.name, error))
         });

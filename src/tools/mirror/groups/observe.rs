@@ -6,7 +6,7 @@ use klamm_model::ErrorCode;
 use klamm_protocol::list_groups::ListedGroup;
 
 use super::requests::{committed, list};
-use super::{Committed, Ends, Group, Offsets};
+use super::{queues, Committed, Ends, Group, Offsets};
 use crate::cluster::{concurrently, Cluster};
 use crate::{Error, GroupReport, Member, Report, Selection};
 
@@ -22,13 +22,6 @@ pub async fn observe(
     }
     let (at_source, at_target) = (&list(source).await?, &list(target).await?);
     let selected = at_source.values().filter(|it| selection.has(&it.group_id));
-    for group in selected.clone().filter(|it| is_share_group(it)) {
-        let name = &group.group_id;
-        report.note(
-            format_args!("group {name}"),
-            "the progress of share groups isn't copied",
-        );
-    }
     let mut names = BTreeSet::from_iter(selected.map(|it| &it.group_id));
     // These may be copies of groups that the source has deleted.
     names.extend(at_target.iter().filter_map(|(name, group)| {
@@ -56,8 +49,8 @@ async fn observe_one(
     [at_source, at_target]: [Option<&ListedGroup>; 2],
     ends: &Ends,
 ) -> Result<Option<Group>, Error> {
-    if let Some(listed) = at_source.filter(|it| is_share_group(it)) {
-        return Ok(active_share_group(listed));
+    if at_source.is_some_and(is_share_group) {
+        return queues::observe([source, target], name, at_target, ends).await;
     }
     let has_moved = at_target.is_some_and(|group| !group.protocol_type.is_empty());
     // The target is read first, so that none of its copies is newer than what is known of the source.
@@ -123,21 +116,6 @@ fn is_idle(listed: &ListedGroup) -> bool {
     ["Empty", "Dead"].contains(&listed.group_state.as_str())
 }
 
-/// A share group has no offsets to copy, but its members would miss all that is written after the cut-over.
-fn active_share_group(listed: &ListedGroup) -> Option<Group> {
-    (!is_idle(listed)).then(|| Group {
-        report: GroupReport {
-            name: listed.group_id.clone(),
-            is_active_at_source: true,
-            is_share_group: true,
-            ..GroupReport::default()
-        },
-        is_at_source: true,
-        wanted: Offsets::new(),
-        at_target: Offsets::new(),
-    })
-}
-
 /// The members of a group that read mirror topics.
 enum Readers {
     Known(Vec<Member>),
@@ -159,35 +137,9 @@ async fn readers(source: &Cluster, listed: &ListedGroup, ends: &Ends) -> Result<
     };
     let is_assigned = group.members.iter().any(|it| !it.owns.is_empty());
     (group.members).retain(|it| !is_assigned || it.owns.iter().any(|it| ends.contains_key(it)));
-    let mut members = Vec::from_iter(group.members.into_iter().map(|member| Member {
-        client_id: member.client_id,
-        host: member.host.trim_start_matches('/').to_owned(),
-    }));
-    members.sort();
+    let members = Member::sorted(group.members);
     Ok(match is_assigned {
         true => Readers::Known(members),
         false => Readers::Unassigned(members),
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::blockers::Watch;
-    use crate::BlockerKind;
-
-    #[test]
-    fn a_share_group_blocks_the_cut_over_while_it_has_members() {
-        for (state, expected) in [("Stable", vec![BlockerKind::Reads]), ("Empty", vec![])] {
-            let listed = ListedGroup {
-                group_state: state.into(),
-                ..ListedGroup::default()
-            };
-            let (mut report, now) = (Report::default(), tokio::time::Instant::now());
-            crate::groups::report(active_share_group(&listed).as_slice(), &mut report);
-            let blockers = Watch::new(Default::default(), Selection::new(&[], &[]).unwrap())
-                .blockers(&report, now..now);
-            assert_eq!(Vec::from_iter(blockers.iter().map(|it| it.kind)), expected);
-        }
-    }
 }

@@ -1,0 +1,78 @@
+//! The cut-over waits for the members of share groups, and copies their configs and start offsets.
+
+use super::*;
+
+const CHECK: [&str; 4] = ["cutover", "--check", "--quiet", "0s"];
+
+fn run(node: &Node, line: &str) -> String {
+    let output = klamm()
+        .args(line.split(' '))
+        .env("KLAMM_BOOTSTRAP", &node.address)
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{line}: {}", text(&output.stderr));
+    text(&output.stdout)
+}
+
+/// The group `jobs` has finished the first two of four records at the source.
+fn half_done() -> Pair {
+    let pair = Pair::start();
+    let mut source = wire(&pair.source);
+    source.create_topic("jobs", 1, &[]);
+    source.append("jobs", &["a", "b", "c", "d"]);
+    assert_eq!(run(&pair.source, "queue work jobs -n 2 -- cat"), "ab");
+    pair
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_share_group_continues_at_the_target_with_its_configs() {
+    let pair = half_done();
+    run(
+        &pair.source,
+        "topic create dlq.jobs -c errors.deadletterqueue.group.enable=true",
+    );
+    run(&pair.source, "topic create other");
+    run(
+        &pair.target,
+        "config set --group jobs klamm.share.retry.backoff.ms=777",
+    );
+    let (mirror, (source, _)) = (pair.mirror(".*jobs"), pair.clients().await);
+    let _unrelated = source.queue_consumer("other", &["other"]).await.unwrap();
+    let member = source.queue_consumer("jobs", &["jobs"]).await.unwrap();
+    mirror.expect(&CHECK, 3, "group jobs: reads at the source");
+    member.close().await;
+    mirror.expect(&["status"], 0, "copied at the cut-over");
+    source
+        .queue_consumer("new", &["jobs"])
+        .await
+        .unwrap()
+        .close()
+        .await;
+    mirror.expect(&["status"], 0, "group new: the source has no start offset");
+
+    mirror.cut_over();
+    let configs = run(&pair.target, "config show --group jobs");
+    for value in ["dlq.jobs", "read_committed", "777"] {
+        assert!(configs.contains(value), "{configs}");
+    }
+    assert_eq!(run(&pair.target, "queue work jobs -n 1 -- cat"), "c");
+    mirror.cut_over();
+    assert_eq!(run(&pair.target, "queue work jobs -n 1 -- cat"), "d");
+}
+
+#[test]
+fn a_group_of_the_same_name_at_the_target_is_never_overwritten() {
+    let pair = half_done();
+    let mirror = pair.mirror("jobs");
+    mirror.copy();
+    run(
+        &pair.target,
+        "group reset jobs -t jobs --to-latest --execute",
+    );
+    mirror.expect(&CHECK, 3, "another kind of group");
+    run(&pair.target, "group delete jobs");
+    assert_eq!(run(&pair.target, "queue work jobs -n 3 -- cat"), "abc");
+    mirror.expect(&CHECK, 3, "has its own offsets at the target, and is ahead");
+    mirror.with(&["--keep-offsets", "jobs"]).cut_over();
+    assert_eq!(run(&pair.target, "queue work jobs -n 1 -- cat"), "d");
+}
