@@ -17,7 +17,7 @@ use klamm_engine::balance::{BalanceSettings, Balancer, Cancellation, LoadReport,
 use klamm_engine::metadata::change::{Change, Intent};
 use klamm_engine::metadata::reassign::ReplicationFactor;
 use klamm_engine::metadata::MetadataImage;
-use klamm_model::{plural, BrokerId, PartitionId, Uptime};
+use klamm_model::{plural, BrokerId, PartitionId, Uptime, SHARE_STATE_TOPIC};
 use klamm_protocol::peer::Kind;
 use klamm_raft::Leadership;
 
@@ -66,6 +66,11 @@ impl Balancing {
         handlers.answer(Kind::REPORT_LOAD, move |has_everything| {
             let reporter = reporter.clone();
             async move { reporter.report(has_everything).await }
+        });
+        let reporter = self.reporter.clone();
+        handlers.answer(Kind::REPORT_LOCKS, move |()| {
+            let reporter = reporter.clone();
+            async move { Ok(reporter.locked().await) }
         });
         let balancing = self.clone();
         handlers.answer(Kind::DESCRIBE_BALANCE, move |()| {
@@ -131,10 +136,24 @@ impl Balancing {
         )
         .await;
         let reports: BTreeMap<_, _> = reports.into_iter().flatten().collect();
+        let has_queues = image.topic_by_name(SHARE_STATE_TOPIC).is_some();
+        let asked = Vec::from_iter(
+            reports
+                .keys()
+                .filter(|_| has_queues)
+                .map(|id| self.locked_on(*id)),
+        );
+        let locked = join_all(asked)
+            .await
+            .into_iter()
+            .flatten()
+            .flatten()
+            .collect();
         let mut balancer = self.balancer.clone().lock_owned().await;
         let has_others = image.brokers().len() > 1;
         let planned = actix_rt::task::spawn_blocking(move || {
             balancer.reported(reports, Uptime::now());
+            balancer.set_locked(locked);
             if has_others {
                 balancer.replan(Uptime::now());
             }
@@ -161,6 +180,15 @@ impl Balancing {
         let report = report
             .inspect_err(|error| log::debug!("broker {broker} doesn't report its load: {error}"));
         Some((broker, report.ok()?))
+    }
+
+    /// It is a request of its own, since older nodes couldn't read a report with another field.
+    async fn locked_on(&self, broker: BrokerId) -> Option<Vec<PartitionId>> {
+        if broker == self.node {
+            return Some(self.reporter.locked().await);
+        }
+        let peer = self.controller.peer(broker)?;
+        peer.ask(Kind::REPORT_LOCKS, &(), REPORT_TIMEOUT).await.ok()
     }
 
     async fn cancel_moves(&self) {

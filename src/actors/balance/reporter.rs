@@ -45,6 +45,18 @@ impl LoadReporter {
         awake.map(PartitionHandle::id).collect()
     }
 
+    /// The partitions in which share groups have held records since the last call.
+    pub(super) async fn locked(&self) -> Vec<PartitionId> {
+        let directory = Arc::clone(&self.partitions.current());
+        let locked = actix_rt::task::spawn_blocking(move || {
+            let locked = directory
+                .partitions()
+                .filter(|it| it.gauges().take_had_locks());
+            Vec::from_iter(locked.map(PartitionHandle::id))
+        });
+        locked.await.unwrap_or_default()
+    }
+
     fn collect(&self, has_everything: bool) -> Result<LoadReport, String> {
         let mut space = self.log_dir.space().map_err(|error| error.to_string())?;
         if space.room_for_records() < ROOM_BYTES_MIN {

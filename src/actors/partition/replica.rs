@@ -62,6 +62,7 @@ pub struct PartitionGauges {
     is_backlog_full: AtomicBool,
     /// What clients have written and read since the last report to the controller.
     unreported_bytes: AtomicU64,
+    had_locks: AtomicBool,
     acknowledged_unsynced: AtomicBool,
     /// Of the topic, and of all replicas of the node.
     traffic: [Arc<Traffic>; 2],
@@ -119,6 +120,15 @@ impl PartitionGauges {
     /// What clients have written and read since the last call.
     pub(crate) fn take_traffic(&self) -> u64 {
         self.unreported_bytes.swap(0, Relaxed)
+    }
+
+    pub(crate) fn note_locks(&self) {
+        self.had_locks.store(true, Relaxed);
+    }
+
+    /// Whether a share group has held records since the last call.
+    pub(crate) fn take_had_locks(&self) -> bool {
+        self.had_locks.swap(false, Relaxed)
     }
 
     pub(crate) fn update(

@@ -111,6 +111,9 @@ impl ShareActor {
     }
 
     fn check(&mut self, context: &mut Context<Self>) {
+        if matches!(&self.delivery, Some(it) if it.core.locked().0 > 0) {
+            self.place.replica.gauges().note_locks();
+        }
         self.orders.retain(Order::is_open);
         let is_idle = self.orders.is_empty() && Uptime::now() - self.last_fetch > IDLE_MS_MAX;
         if is_idle && self.delivery.as_ref().is_none_or(Delivery::is_at_rest) {

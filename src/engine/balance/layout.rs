@@ -86,6 +86,7 @@ pub(super) struct Part {
     pub replicas: SmallVec<[usize; 3]>,
     pub size: u64,
     pub traffic: u64,
+    pub has_locks: bool,
     pub freedom: Freedom,
 }
 
@@ -142,6 +143,7 @@ impl Layout {
                         .collect(),
                     size: size_of(id).unwrap_or(0),
                     traffic: traffic_of(id).unwrap_or(0),
+                    has_locks: loads.locked.contains(&id),
                     freedom: freedom(partition, rest_of(id), now),
                 };
                 for node in partition.adding_replicas.iter().filter_map(index_of) {

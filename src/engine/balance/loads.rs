@@ -1,6 +1,6 @@
 //! The sizes and the traffic of partitions, as their brokers report them outside of the metadata.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -69,6 +69,8 @@ pub(super) struct Loads {
     pub sizes: BTreeMap<PartitionId, u64>,
     /// In bytes per second.
     pub traffic: BTreeMap<PartitionId, u64>,
+    /// Where share groups hold records.
+    pub locked: BTreeSet<PartitionId>,
 }
 
 impl Loads {

@@ -198,6 +198,11 @@ impl Balancer {
         self.optional_moves.retain(|id, _| self.moving.contains(id));
     }
 
+    /// Names the partitions in which share groups hold records. A new leader delivers those again, so others move first.
+    pub fn set_locked(&mut self, partitions: BTreeSet<PartitionId>) {
+        self.loads.locked = partitions;
+    }
+
     /// The moves that would meet all goals, as far as that is possible. Moves in progress count as complete.
     pub fn plan(&self, now: Uptime) -> Plan {
         planner::plan(

@@ -314,15 +314,17 @@ impl Planner {
         }
     }
 
-    /// The partitions of a node that add to a measure. The best comes last: the heaviest, and then the one that is cheapest
-    /// to move. Equal ones are shuffled, so that all topics contribute.
+    /// The partitions of a node that add to a measure. The best comes last: of those that would lose no locks the heaviest,
+    /// and then the one that is cheapest to move. Equal ones are shuffled, so that all topics contribute.
     fn candidates(&self, node: usize, measure: Measure, freedom: Freedom) -> Vec<usize> {
         let key = |index: &usize| {
             let part = &self.layout.parts[*index];
-            let weight = part.weight(measure, part.replicas[0] == node);
+            let leads = part.replicas[0] == node;
+            let weight = part.weight(measure, leads);
             let shuffled = (*index as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15);
             let may_move = part.freedom >= freedom && part.replicas.contains(&node);
             (may_move && weight > 0).then_some((
+                !(leads && part.has_locks),
                 weight,
                 Reverse((part.size, part.traffic)),
                 shuffled,

@@ -235,6 +235,22 @@ fn leaders_follow_the_traffic_without_copying() {
 }
 
 #[test]
+fn leaders_with_locks_move_last() {
+    for (locked, expected) in [(6, 0), (10, 4)] {
+        let mut cluster = Cluster::new(&[None; 2], vec![(vec![1, 2], 0, 0); 12]);
+        let ids = (0..locked).map(|partition| PartitionId {
+            topic_id: TOPIC,
+            partition,
+        });
+        cluster.balancer.set_locked(ids.collect());
+        let (moves, plan) = cluster.settle();
+        assert_even(&plan, Measure::Leaders);
+        let with_locks = moves.iter().filter(|it| it.partition.partition < locked);
+        assert_eq!(with_locks.count(), expected);
+    }
+}
+
+#[test]
 fn the_config_file_turns_balancing_off_until_the_dynamic_config_turns_it_on() {
     let mut cluster = Cluster::on_first_three(4, 30, 0, 0);
     cluster.balancer = Balancer::new(BalanceSettings {

@@ -163,6 +163,8 @@ impl Kind {
     pub const INSPECT_SHARES: Kind = Kind(20);
     /// Dead letters for a partition that a node leads. On the data lane.
     pub const DEAD_LETTERS: Kind = Kind(21);
+    /// The active controller asks in which of a broker's partitions share groups have locks. On the data lane.
+    pub const REPORT_LOCKS: Kind = Kind(22);
 }
 
 impl fmt::Display for Kind {
@@ -178,6 +180,7 @@ impl fmt::Display for Kind {
             Kind::JOIN => f.write_str("join"),
             Kind::COMPARE_LOGS => f.write_str("compare logs"),
             Kind::REPORT_LOAD => f.write_str("report load"),
+            Kind::REPORT_LOCKS => f.write_str("report locks"),
             Kind::DESCRIBE_BALANCE => f.write_str("describe balance"),
             Kind::REPORT_LOGS => f.write_str("report logs"),
             Kind::SCAN_LOG => f.write_str("scan log"),
