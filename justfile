@@ -51,6 +51,10 @@ compare-kafka-cluster:
 compare-transactions:
     benches/compare-transactions.sh
 
+# Share groups beside Kafka's, as a table; KLAMM_COMPARE_SCALE=0.3 for a shorter run
+compare-queues *STAGES:
+    benches/queues/run.sh {{STAGES}}
+
 # 100,000 partitions beside as many as Kafka manages, and a fourth node that joins, as a table
 compare-partitions *STAGES:
     benches/write-section.sh docs/reference/performance.md partitions benches/compare-partitions.sh {{STAGES}}

@@ -1,38 +1,22 @@
-import java.io.BufferedReader;
-import java.io.InputStreamReader;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashMap;
 import java.util.List;
-import java.util.Locale;
 import java.util.Map;
-import java.util.Random;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutionException;
 import java.util.concurrent.atomic.AtomicReference;
-import org.apache.kafka.clients.admin.Admin;
-import org.apache.kafka.clients.admin.ListTopicsOptions;
-import org.apache.kafka.clients.admin.NewTopic;
 import org.apache.kafka.clients.consumer.ConsumerRecords;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.Callback;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.TopicPartition;
-import org.apache.kafka.common.errors.RetriableException;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
-/**
- * The loads of compare-transactions.sh, on three nodes of any broker that speaks Kafka's protocol. The argument is
- * their addresses. Each line of stdin is a command, and is answered by a line of name=value words. Times are in
- * milliseconds. Any error ends the program.
- */
-public class TransactionLoad {
-    private static final short NODES = 3;
-    private static final Map<String, Object> BATCHED = Map.of("batch.size", 262144);
-    private static final Map<String, Object> AT_ONCE = Map.of("linger.ms", 0);
+/** The loads of compare-transactions.sh. The argument is the nodes' addresses. */
+public class TransactionLoad extends Generator {
     /** How many times a measurement of latency takes, whatever its duration. */
     private static final int TIMES_MIN = 10;
     private static final int TIMES_MAX = 30_000;
@@ -40,57 +24,14 @@ public class TransactionLoad {
     private static final byte[] SMALL = randomBytes(100);
     private static final byte[] LARGE = randomBytes(1024);
 
-    private static String bootstrap;
-    private static Admin admin;
-
     public static void main(String[] args) throws Exception {
-        Thread.setDefaultUncaughtExceptionHandler((thread, error) -> {
-            error.printStackTrace();
-            System.exit(1);
+        serve(args[0], words -> switch (words[0]) {
+            case "produce" -> produce(words[1], Integer.parseInt(words[2]), Integer.parseInt(words[3]));
+            case "copy" -> copy(words[1], Integer.parseInt(words[2]));
+            case "commit" -> commit(Integer.parseInt(words[1]));
+            case "kill-coordinator" -> killCoordinator(words[1], Arrays.copyOfRange(words, 2, words.length));
+            default -> throw new IllegalArgumentException(words[0]);
         });
-        bootstrap = args[0];
-        admin = Admin.create(Map.of("bootstrap.servers", bootstrap));
-        var commands = new BufferedReader(new InputStreamReader(System.in));
-        for (String line = commands.readLine(); line != null; line = commands.readLine()) {
-            String[] words = line.split(" ");
-            System.out.println(switch (words[0]) {
-                case "await-in-sync" -> awaitInSync();
-                case "create" -> create(words[1], Integer.parseInt(words[2]));
-                case "produce" -> produce(words[1], Integer.parseInt(words[2]), Integer.parseInt(words[3]));
-                case "copy" -> copy(words[1], Integer.parseInt(words[2]));
-                case "commit" -> commit(Integer.parseInt(words[1]));
-                case "kill-coordinator" -> killCoordinator(words[1], Arrays.copyOfRange(words, 2, words.length));
-                default -> throw new IllegalArgumentException(line);
-            });
-        }
-    }
-
-    /** Waits until all nodes are there, and all replicas of all topics are in sync. */
-    private static String awaitInSync() throws Exception {
-        while (!isInSync()) {
-            Thread.sleep(100);
-        }
-        return "";
-    }
-
-    private static boolean isInSync() throws Exception {
-        try {
-            var names = admin.listTopics(new ListTopicsOptions().listInternal(true)).names().get();
-            return admin.describeCluster().nodes().get().size() == NODES
-                && admin.describeTopics(names).allTopicNames().get().values().stream()
-                    .flatMap(topic -> topic.partitions().stream())
-                    .allMatch(partition -> partition.isr().size() == NODES);
-        } catch (ExecutionException error) {
-            if (error.getCause() instanceof RetriableException) {
-                return false;
-            }
-            throw error;
-        }
-    }
-
-    private static String create(String topic, int partitions) throws Exception {
-        admin.createTopics(List.of(new NewTopic(topic, partitions, NODES))).all().get();
-        return awaitInSync();
     }
 
     /** Records as fast as they go, with a commit after each interval, or without transactions if that is 0. */
@@ -277,23 +218,5 @@ public class TransactionLoad {
     /** Whether a measurement of latency takes another time. */
     private static boolean goesOn(int count, long start, int durationMs) {
         return count < TIMES_MIN || count < TIMES_MAX && msSince(start) < durationMs;
-    }
-
-    /** Of so many times without their first third, which warms up the JVMs. */
-    private static String summary(String name, double[] times, int count) {
-        double[] sorted = Arrays.stream(times, count / 3, count).sorted().toArray();
-        double mean = Arrays.stream(sorted).average().orElseThrow();
-        return String.format(Locale.ROOT, "%1$s_mean=%2$.3f %1$s_p50=%3$.3f %1$s_p99=%4$.3f",
-            name, mean, sorted[sorted.length / 2], sorted[sorted.length * 99 / 100]);
-    }
-
-    private static double msSince(long nanoTime) {
-        return (System.nanoTime() - nanoTime) / 1e6;
-    }
-
-    private static byte[] randomBytes(int count) {
-        byte[] bytes = new byte[count];
-        new Random(count).nextBytes(bytes);
-        return bytes;
     }
 }

@@ -14,8 +14,7 @@
 #   KLAMM_COMPARE_DIR      where data goes, by default under the target directory; not a memory file system
 set -euo pipefail
 cd "$(dirname "$0")/.."
-kafka_pom=benches/pom.xml
-. benches/side-by-side.sh
+. benches/generator.sh
 
 nodes=3
 systems=${KLAMM_COMPARE_SYSTEMS:-klamm kafka}
@@ -28,37 +27,6 @@ commit_interval_ms=100
 # How long a measurement of latency lasts. The first third of its times is warm-up.
 latency_ms=$(scaled 20000)
 kills=$(scaled 3)
-# No command of the generator takes longer.
-command_seconds_max=300
-
-await_broker() {
-    wait_until "$start_seconds_max" "${brokers[number - 1]}" /dev/null listens "$address"
-}
-
-# One JVM serves all loads of a system, so that they are measured with compiled code.
-start_generator() {
-    coproc generator {
-        exec java "${generator_heap[@]}" "${jvm_options[@]}" -cp "$work/classes:$kafka_lib/*" TransactionLoad "$address" \
-            2>"$work/generator.log"
-    }
-    generator_pid=$!
-}
-
-# load COMMAND ARGUMENT…: sets measured to the generator's answer.
-load() {
-    echo "$*" >&"${generator[1]}"
-    read -r -t $command_seconds_max -u "${generator[0]}" measured || {
-        say "$system can't: $*"
-        tail -n 20 "$work/generator.log" >&2
-        return 1
-    }
-}
-
-# rows LABEL NAME: the median and the 99th percentile of one of the generator's times.
-rows() {
-    row "$1: p50, ms" "$(value "$2_p50" <<<"$measured")"
-    row "$1: p99, ms" "$(value "$2_p99" <<<"$measured")"
-}
 
 # produce INTERVAL_MS LABEL: sets the rate for this interval. 0 is without transactions.
 produce() {
@@ -120,7 +88,7 @@ run_system() {
     local flush=synced
     [ "$system" != klamm-os ] || flush=os
     start_brokers
-    start_generator
+    start_generator TransactionLoad
     load await-in-sync
     throughput
     latencies
@@ -130,7 +98,7 @@ run_system() {
 }
 
 prepare
-javac -cp "$kafka_lib/*" -d "$work/classes" benches/TransactionLoad.java
+javac -cp "$kafka_lib/*" -d "$work/classes" benches/{Generator,TransactionLoad}.java
 run_rounds
 
 cat <<T
