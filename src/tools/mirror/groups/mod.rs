@@ -38,7 +38,7 @@ static DELETION: Committed = Committed {
 };
 
 type Offsets = BTreeMap<TopicPartition, Committed>;
-/// Where each mirrored partition ends at the target.
+/// Where each mirrored partition ends: at the target, unless the source is named.
 type Ends = BTreeMap<TopicPartition, Offset>;
 
 /// Which copies are committed.

@@ -28,9 +28,13 @@ pub async fn observe(
         let is_left = group.protocol_type.is_empty() && !at_source.contains_key(name);
         (is_left && selection.has(name)).then_some(name)
     }));
+    let source_ends = &Ends::from_iter(report.partitions().map(|(key, it)| (key, it.source_end)));
     let each = names.into_iter().map(|name| async move {
         let listed = [at_source.get(name), at_target.get(name)];
-        let observed = observe_one([source, target], name, listed, ends).await;
+        let observed = match listed[0].is_some_and(is_share_group) {
+            true => queues::observe([source, target], name, listed[1], source_ends).await,
+            false => observe_one([source, target], name, listed, ends).await,
+        };
         (name, observed)
     });
     let mut groups = Vec::new();
@@ -49,9 +53,6 @@ async fn observe_one(
     [at_source, at_target]: [Option<&ListedGroup>; 2],
     ends: &Ends,
 ) -> Result<Option<Group>, Error> {
-    if at_source.is_some_and(is_share_group) {
-        return queues::observe([source, target], name, at_target, ends).await;
-    }
     let has_moved = at_target.is_some_and(|group| !group.protocol_type.is_empty());
     // The target is read first, so that none of its copies is newer than what is known of the source.
     let at_target = match at_target {

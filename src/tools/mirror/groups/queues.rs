@@ -29,7 +29,7 @@ pub struct QueueCopy {
     pub(super) unstarted: usize,
 }
 
-/// `None` unless the source's share group concerns the mirror topics.
+/// `None` unless the source's share group concerns the mirror topics. `ends` are the source's, read before this call.
 pub(super) async fn observe(
     [source, target]: [&Cluster; 2],
     name: &str,
@@ -55,6 +55,10 @@ pub(super) async fn observe(
             ))
         }
     };
+    // Kafka's start offset trails the last acknowledgements, so a drained queue would repeat their records.
+    for drained in queue.partitions.iter_mut().filter(|it| it.lag == Some(0)) {
+        drained.start = drained.start.map(|it| it.max(ends[&key(drained)]));
+    }
     let source_offsets = starts(&queue);
     // An equal start is set again, since a trial run may have finished records above it.
     let copied = source_offsets
