@@ -29,7 +29,7 @@ const POLL_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Read the records of topics
 ///
-/// Writes the value of each record, followed by a newline. Without --follow or --max the command
+/// Writes the value of each record, followed by a newline. Without --follow the command
 /// ends at the offsets where the partitions ended when it started. Records are ordered within a
 /// partition, but not between partitions. A record without a value becomes an empty line;
 /// --output json distinguishes it from an empty value. A file or a pipe gets the values byte for
