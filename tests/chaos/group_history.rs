@@ -88,6 +88,8 @@ struct Start {
     member: String,
     owned_since: Moment,
     offset: i64,
+    /// If it follows stale records: the offset after those, and when it was received.
+    after_stale: Option<(i64, Moment)>,
 }
 
 /// Everything that is known of a partition.
@@ -108,8 +110,13 @@ pub struct Run<'a> {
     pub owner: &'a str,
     /// Its session may have ended in a pause, which it learns only later.
     pub pauses: &'a [(Moment, Moment)],
-    /// Whether its library may return the last record again after a rebalance.
-    pub repeats_last: bool,
+    /// That library (2.12.1) has two quirks:
+    ///
+    /// - In a rebalance it seeks to the application's position. If a poll is about to return a record just then, that record
+    ///   is returned again (`rd_kafka_consume0` and `rd_kafka_toppar_pause_resume`).
+    /// - It may go on fetching a partition that is revoked before its first record. When it gets the partition again, it
+    ///   returns those stale records, and then restarts at the committed offset.
+    pub is_librdkafka: bool,
     pub entries: Vec<(Moment, Entry)>,
 }
 
@@ -119,9 +126,13 @@ struct RunState<'a> {
     pauses: &'a [(Moment, Moment)],
     /// Its partitions, with the next offset of those from which it has received a record.
     owned: HashMap<i32, (Ownership, Option<i64>)>,
-    repeats_last: bool,
+    is_librdkafka: bool,
     /// Partitions that it kept in a rebalance, and from which it has received nothing since.
     kept: BTreeSet<i32>,
+    /// Partitions that it was assigned, and when, if it has received nothing from them since.
+    unread: HashMap<i32, Moment>,
+    /// Partitions whose records so far may have been fetched in an earlier ownership.
+    stale: BTreeSet<i32>,
     generation: i32,
 }
 
@@ -159,8 +170,10 @@ impl<'a> GroupHistory<'a> {
             owner: run.owner,
             pauses: run.pauses,
             owned: HashMap::new(),
-            repeats_last: run.repeats_last,
+            is_librdkafka: run.is_librdkafka,
             kept: BTreeSet::new(),
+            unread: HashMap::new(),
+            stale: BTreeSet::new(),
             generation: 0,
         };
         for (moment, entry) in run.entries {
@@ -224,6 +237,10 @@ impl<'a> GroupHistory<'a> {
         }
         state.kept = state.owned.keys().copied().collect();
         for partition in partitions {
+            if !state.kept.contains(partition) {
+                state.unread.entry(*partition).or_insert(moment);
+                state.stale.remove(partition);
+            }
             let owner = state.owner;
             let begun = || (Ownership::new(owner, moment), None);
             let (ownership, _) = state.owned.entry(*partition).or_insert_with(begun);
@@ -274,15 +291,26 @@ impl<'a> GroupHistory<'a> {
             return Ok(());
         };
         let is_kept = state.kept.remove(&partition);
-        let may_repeat = is_kept && state.repeats_last;
+        let may_repeat = is_kept && state.is_librdkafka;
+        let start = |owned_since, after_stale| Start {
+            member: member.into(),
+            owned_since,
+            offset,
+            after_stale,
+        };
         match next.replace(offset + 1) {
-            None => known.starts.push(Start {
-                member: member.into(),
-                owned_since: ownership.since(),
-                offset,
-            }),
+            None => match state.unread.remove(&partition) {
+                Some(earlier) if state.is_librdkafka && earlier < ownership.since() => {
+                    state.stale.insert(partition);
+                    known.starts.push(start(earlier, None));
+                }
+                _ => known.starts.push(start(ownership.since(), None)),
+            },
             Some(next) if next == offset => {}
             Some(next) if may_repeat && next == offset + 1 => {}
+            Some(next) if state.stale.remove(&partition) => known
+                .starts
+                .push(start(ownership.since(), Some((next, moment)))),
             Some(next) => {
                 return Err(Violation::Jumped {
                     member: member.into(),
@@ -362,6 +390,16 @@ impl Partition<'_> {
             }
         }
         for start in &self.starts {
+            if let Some((next, moment)) = start.after_stale {
+                let follows_received =
+                    self.check_received(number, start.offset, moment, &all_received);
+                follows_received.map_err(|_| Violation::Jumped {
+                    member: start.member.clone(),
+                    partition: number,
+                    next,
+                    received: start.offset,
+                })?;
+            }
             let committed = before(start.owned_since);
             if start.offset < committed {
                 return Err(Violation::StartedBefore {

@@ -242,10 +242,7 @@ impl Member {
             history.add_run(Run {
                 owner: &owner,
                 pauses: &self.pauses,
-                // In a rebalance librdkafka seeks to the application's position. If a poll is about to return a record
-                // just then, that record is returned again (2.12.1, `rd_kafka_consume0` and
-                // `rd_kafka_toppar_pause_resume`).
-                repeats_last: self.library == Library::Librdkafka,
+                is_librdkafka: self.library == Library::Librdkafka,
                 entries: journal::read(&self.journal(run)).unwrap(),
             })?;
         }

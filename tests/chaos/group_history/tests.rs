@@ -62,7 +62,7 @@ fn run<'a>(owner: &'a str, pauses: &'a [(Moment, Moment)], entries: Entries) -> 
     Run {
         owner,
         pauses,
-        repeats_last: false,
+        is_librdkafka: false,
         entries: entries.map(|(at, entry)| (Moment(at), entry)).collect(),
     }
 }
@@ -221,7 +221,7 @@ fn repeats(rounds: &[&[i64]]) -> Result<(), Violation> {
     }
     let run = run("one", &[], entries);
     history.add_run(Run {
-        repeats_last: true,
+        is_librdkafka: true,
         ..run
     })?;
     history.check()
@@ -240,6 +240,49 @@ fn a_record_may_be_repeated_once_after_a_rebalance() {
         let found = repeats(rounds).unwrap_err();
         assert!(matches!(found, Violation::Jumped { .. }), "{found}");
     }
+}
+
+/// Checks a member that receives these records before and after another one has owned the partition and committed offset 2.
+fn returns(is_librdkafka: bool, before: &[i64], after: &[i64]) -> Result<(), Violation> {
+    let owning = |generation: i32, offsets: &[i64]| {
+        let records = offsets
+            .iter()
+            .map(|it| received(*it, ["a", "b", "c", "d"][*it as usize]));
+        let entries = [owns(generation, &[0])]
+            .into_iter()
+            .chain(records)
+            .chain([gave_up(generation, &[0])]);
+        Entries::from_iter((10 * generation as u64..).zip(entries))
+    };
+    let (mut one, mut other) = (owning(1, before), owning(2, &[0, 1]));
+    other.push((29, committed(2)));
+    one.extend(owning(3, after));
+    other.extend(owning(4, &[2, 3]));
+    let records = records();
+    let mut history = GroupHistory::new(&records);
+    history.add_run(Run {
+        is_librdkafka,
+        ..run("one", &[], one)
+    })?;
+    history.add_run(run("other", &[], other))?;
+    history.check()
+}
+
+#[test]
+fn stale_records_may_come_first_if_a_partition_was_revoked_before_its_first_record() {
+    for after in [&[0, 2, 3][..], &[0], &[0, 1, 2, 3, 2]] {
+        assert_eq!(returns(true, &[], after), Ok(()));
+    }
+    for (case, found) in [
+        ("another library", returns(false, &[], &[0, 2])),
+        ("revoked after a record", returns(true, &[0], &[0, 2])),
+        ("past an unreceived record", returns(true, &[], &[0, 3])),
+        ("a second jump", returns(true, &[], &[0, 2, 3, 2])),
+    ] {
+        assert!(matches!(found, Err(Violation::Jumped { .. })), "{case}");
+    }
+    let found = returns(true, &[], &[0, 1, 1]);
+    assert!(matches!(found, Err(Violation::StartedBefore { .. })));
 }
 
 #[test]
