@@ -1,6 +1,6 @@
 //! Reads a share-partition's log, finds the records to deliver, and keeps the latest batches in memory.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::hash::{BuildHasher, RandomState};
 use std::num::NonZeroU64;
 use std::ops::Range;
@@ -84,20 +84,12 @@ impl Chunk {
 
     /// The records that members may get.
     fn deliverable(&self, rules: ScanRules) -> Result<Vec<Scanned>, RecordError> {
+        let start = self.batches[0].0.base_offset;
         let aborted = self
             .aborted
-            .iter()
-            .flat_map(|it| it.in_batches(&self.bytes));
-        let aborted = BTreeMap::from_iter(
-            aborted.map(|it| ((it.producer_id, it.marker_offset), it.first_offset)),
-        );
-        let is_aborted = |it: &BatchHeader| {
-            let next = aborted.range((it.producer_id, it.base_offset)..).next();
-            it.attributes.is_transactional()
-                && next.is_some_and(|((producer, _), first)| {
-                    *producer == it.producer_id && *first <= it.last_offset()
-                })
-        };
+            .as_ref()
+            .map(|it| it.batches(start, self.end()));
+        let is_aborted = |header| aborted.as_ref().is_some_and(|it| it.contains(header));
         let mut found = Vec::new();
         for (header, range) in &self.batches {
             if header.attributes.is_control() || header.record_count == 0 || is_aborted(header) {

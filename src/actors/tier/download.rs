@@ -3,7 +3,6 @@
 //! They are appended as copies, like those of a mirror: without producers, whose ids mean something else in another cluster.
 //! Aborted records and markers become gaps, except for the markers of transactions that began in the log.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -167,21 +166,11 @@ fn with_values(
 /// Copies of the committed records, with gaps for all other offsets of the excerpt.
 fn committed_copies(batches: Vec<Batch>, excerpt: &Excerpt) -> Result<Vec<Batch>, RecordError> {
     let (mut copies, mut next, end) = (Vec::new(), excerpt.offsets.start, excerpt.offsets.end);
-    let mut aborted = excerpt
-        .aborted
-        .overlapping(next, end)
-        .into_iter()
-        .peekable();
-    let mut aborted_until = HashMap::<i64, Offset>::new();
+    let aborted = excerpt.aborted.batches(next, end);
     let gap = |from, to| Batch::gap(from, to).map(|it| it.copy());
     for batch in batches {
         let header = batch.header();
-        while let Some(begun) = aborted.next_if(|it| it.first_offset <= header.last_offset()) {
-            aborted_until.insert(begun.producer_id, begun.marker_offset);
-        }
-        let is_aborted = header.attributes.is_transactional()
-            && aborted_until.get(&header.producer_id) > Some(&header.base_offset);
-        if is_aborted || header.attributes.is_control() || header.record_count == 0 {
+        if aborted.contains(header) || header.attributes.is_control() || header.record_count == 0 {
             continue;
         }
         let rest = match header.base_offset < next {

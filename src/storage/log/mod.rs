@@ -92,8 +92,8 @@ pub use sync::{SyncJob, SyncPoint};
 pub use timestamps::{TimeLookup, TimestampQuery, TimestampedOffset};
 pub(crate) use torn::is_one_bit;
 pub use transactions::{
-    AbortedTransaction, AbortedTransactions, MarkerIs, PartitionTransactions, TransactionUndo,
-    OPEN_TRANSACTIONS_MAX,
+    AbortedBatches, AbortedTransaction, AbortedTransactions, MarkerIs, PartitionTransactions,
+    TransactionUndo, OPEN_TRANSACTIONS_MAX,
 };
 
 use self::compaction::{CancelOnDrop, Leftovers};

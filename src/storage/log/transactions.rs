@@ -12,7 +12,7 @@ mod tests;
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
 
-pub use aborted::{AbortedTransaction, AbortedTransactions};
+pub use aborted::{AbortedBatches, AbortedTransaction, AbortedTransactions};
 pub(super) use encoding::AbortedPart;
 
 use super::AppendError;

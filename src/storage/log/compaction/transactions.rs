@@ -5,10 +5,10 @@
 //! (`deletions`) once no batch of its transaction is left, unless it is the last marker of a
 //! remembered producer, whose epochs a replay must find.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{HashMap, HashSet};
 
 use super::super::producer_state::is_in_transaction;
-use super::super::transactions::AbortedTransactions;
+use super::super::transactions::{AbortedBatches, AbortedTransactions};
 use super::super::Log;
 use super::deletions::Deletions;
 use klamm_model::Offset;
@@ -33,10 +33,8 @@ impl PlannedTransactions {
 
     /// Starts a pass over the batches below `end`.
     pub fn begin(&self, end: Offset) -> Transactions {
-        let aborted = self.aborted.overlapping(Offset::ZERO, end).into_iter();
         Transactions {
-            aborted: (aborted.map(|it| ((it.producer_id, it.marker_offset), it.first_offset)))
-                .collect(),
+            aborted: self.aborted.batches(Offset::ZERO, end),
             unfinished: HashMap::new(),
         }
     }
@@ -69,17 +67,14 @@ pub(super) enum Batches {
 
 /// The transactions during a pass over the log, from its start.
 pub(super) struct Transactions {
-    /// The first offsets, by producer id and marker's offset.
-    aborted: BTreeMap<(i64, Offset), Offset>,
+    aborted: AbortedBatches,
     /// By producer id, the transactions whose marker hasn't come yet.
     unfinished: HashMap<i64, Batches>,
 }
 
 impl Transactions {
     pub fn is_aborted(&self, batch: &BatchHeader) -> bool {
-        let (producer, offset) = (batch.producer_id, batch.base_offset);
-        let mut later = (self.aborted).range((producer, offset)..=(producer, Offset(i64::MAX)));
-        is_in_transaction(batch) && later.next().is_some_and(|(_, first)| *first <= offset)
+        self.aborted.contains(batch)
     }
 
     /// Records what has become of a batch.

@@ -1,8 +1,9 @@
 //! The aborted transactions of a partition, which readers of committed records must skip.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
+use crate::log::producer_state::is_in_transaction;
 use klamm_model::Offset;
 use klamm_record::BatchHeader;
 
@@ -20,6 +21,22 @@ pub struct AbortedTransaction {
     pub marker_offset: Offset,
     /// No transaction with a later marker starts below this offset.
     pub(super) decided_to: Offset,
+}
+
+/// Tells which batches of a part of the log are aborted.
+pub struct AbortedBatches {
+    /// By producer id and marker's offset.
+    first_offsets: BTreeMap<(i64, Offset), Offset>,
+}
+
+impl AbortedBatches {
+    /// Whether the batch has records of an aborted transaction.
+    pub fn contains(&self, batch: &BatchHeader) -> bool {
+        let producer = batch.producer_id;
+        let later = (producer, batch.base_offset)..=(producer, Offset(i64::MAX));
+        let next = self.first_offsets.range(later).next();
+        is_in_transaction(batch) && next.is_some_and(|(_, first)| *first <= batch.last_offset())
+    }
 }
 
 /// A run of transactions. It isn't empty.
@@ -111,6 +128,14 @@ impl AbortedTransactions {
         }
         found.sort_unstable_by_key(|aborted: &AbortedTransaction| aborted.first_offset);
         found
+    }
+
+    /// Their batches at the offsets `from..to`.
+    pub fn batches(&self, from: Offset, to: Offset) -> AbortedBatches {
+        let entry = |it: AbortedTransaction| ((it.producer_id, it.marker_offset), it.first_offset);
+        AbortedBatches {
+            first_offsets: self.overlapping(from, to).into_iter().map(entry).collect(),
+        }
     }
 
     /// Those that a reader of these whole batches must know, sorted by their first offsets.
