@@ -1,7 +1,6 @@
 //! Requests on the data links whose bodies are values.
 
 use std::future::Future;
-use std::marker::PhantomData;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -36,23 +35,43 @@ impl Handlers {
         A: Serialize,
         F: Future<Output = Result<A, String>> + Send,
     {
-        self.serve(kind, Arc::new(Typed(answer, PhantomData)));
+        self.answer_with(
+            kind,
+            |body| decode_body(body).map_err(|it| it.to_string()),
+            answer,
+        );
+    }
+
+    /// The same for requests that need another decoder.
+    pub fn answer_with<R, A, F>(
+        &self,
+        kind: Kind,
+        decode: Decode<R>,
+        answer: impl Fn(R) -> F + Send + Sync + 'static,
+    ) where
+        R: Send + 'static,
+        A: Serialize,
+        F: Future<Output = Result<A, String>> + Send,
+    {
+        self.serve(kind, Arc::new(Typed(answer, decode)));
     }
 }
 
-struct Typed<H, R>(H, PhantomData<fn(R)>);
+type Decode<R> = fn(&Bytes) -> Result<R, String>;
+
+struct Typed<H, R>(H, Decode<R>);
 
 #[async_trait]
 impl<H, R, A, F> PeerService for Typed<H, R>
 where
     H: Fn(R) -> F + Send + Sync + 'static,
-    R: DeserializeOwned + Send + 'static,
+    R: Send + 'static,
     A: Serialize,
     F: Future<Output = Result<A, String>> + Send,
 {
     async fn call(&self, _: PeerIdentity, body: Bytes) -> Result<Segments, CallError> {
-        let request = decode_body(&body)
-            .map_err(|error| CallError::new(CallErrorCode::Malformed, error.to_string()))?;
+        let request =
+            (self.1)(&body).map_err(|error| CallError::new(CallErrorCode::Malformed, error))?;
         encode_body(&(self.0)(request).await.map_err(failed)?).map_err(failed)
     }
 }

@@ -1,17 +1,17 @@
-//! The calls of share groups between nodes, on the data links. A link's own encoding has no enums with fields, so each body is
-//! plain MessagePack inside of one binary value.
+//! The calls of share groups between nodes, on the data links. Their bodies have enums with fields, which a link's usual decoder
+//! refuses.
 
 use std::future::Future;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::Serialize;
 
 use super::{Shares, WRITE_TIMEOUT};
 use crate::peer::Handlers;
 use klamm_model::{BrokerId, ErrorCode};
-use klamm_protocol::peer::Kind;
-use klamm_protocol::Records;
+use klamm_protocol::peer::{encode_body, Kind};
 
 impl Shares {
     /// Answers the requests of other nodes from now on.
@@ -47,10 +47,11 @@ impl Shares {
             .and_then(|peers| peers.peer(node));
         let peer = peer.ok_or(ErrorCode::LeaderNotAvailable)?;
         let _turn = self.calls.acquire().await;
-        let answer = peer.ask(kind, &pack(request), WRITE_TIMEOUT).await;
+        let body = encode_body(request).map_err(|_| ErrorCode::MessageTooLarge)?;
+        let answer = peer.call_over_data_link(kind, body, WRITE_TIMEOUT).await;
         answer
             .map_err(|it| it.to_string())
-            .and_then(unpack)
+            .and_then(|it| decode(&it))
             .map_err(|reason| {
                 log::debug!("the call for {kind} to broker {node} has failed: {reason}");
                 ErrorCode::NetworkException
@@ -63,25 +64,17 @@ impl Shares {
         kind: Kind,
         answer: fn(Arc<Self>, R) -> F,
     ) where
-        R: DeserializeOwned + 'static,
+        R: DeserializeOwned + Send + 'static,
         F: Future<Output: Serialize> + Send + 'static,
     {
         let shares = self.clone();
-        handlers.answer(kind, move |body| {
-            let answer = unpack(body).map(|request| answer(shares.clone(), request));
-            async move { Ok(pack(&answer?.await)) }
+        handlers.answer_with(kind, decode::<R>, move |request| {
+            let answer = answer(shares.clone(), request);
+            async move { Ok(answer.await) }
         });
     }
 }
 
-fn pack(value: &impl Serialize) -> Records {
-    Records(
-        rmp_serde::to_vec(value)
-            .expect("writing to memory can't fail")
-            .into(),
-    )
-}
-
-fn unpack<T: DeserializeOwned>(body: Records) -> Result<T, String> {
-    rmp_serde::from_slice(&body.0).map_err(|it| it.to_string())
+fn decode<T: DeserializeOwned>(body: &Bytes) -> Result<T, String> {
+    rmp_serde::from_slice(body).map_err(|it| it.to_string())
 }
