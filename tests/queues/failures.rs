@@ -35,6 +35,23 @@ fn thousands_of_scattered_states_survive_a_crash_and_a_panic() {
 }
 
 #[test]
+fn an_acknowledgement_that_is_repeated_after_its_timeout_is_confirmed_once_it_is_stored() {
+    let queue = Queue::start(&["share.record.lock.duration.ms=600000"]);
+    let (mut member, mut wire) = (queue.join("a"), queue.broker.connect());
+    queue.append(2);
+    member.fetch(2);
+    assert!(wire
+        .inject("share_coordinator", "__share_group_state-0", "stall", 5_500)
+        .is_ok());
+    eventually("the coordinator answers", || {
+        let code = member.try_acknowledge(1..=1, &[Accept as i8]);
+        assert!(code.is_ok() || code == ErrorCode::RequestTimedOut, "{code}");
+        code.is_ok()
+    });
+    assert_eq!(queue.crash().join("a").fetch(9), [(0..=0, 1)]);
+}
+
+#[test]
 fn a_dead_letter_that_cannot_be_written_waits_even_through_a_crash() {
     let queue = Queue::start(&[DEAD_LETTERS]);
     queue.run("topic create dlq.workers");

@@ -12,12 +12,12 @@ use tokio::sync::oneshot;
 
 use super::delivery::Delivery;
 use super::demand::Order;
-use super::{no_locks, Acknowledgements, Key, Shares};
+use super::{no_locks, Key, Shares};
 use crate::handle::Handle;
 use crate::partition::PartitionHandle;
 use crate::status::{ActorStatus, Kind, NoGauges, Registration};
 use crate::tier::TieredLog;
-use klamm_engine::share::Holder;
+use klamm_engine::share::{Acknowledgements, Holder};
 use klamm_model::{lock, LeaderEpoch, Now, Refusal, Uptime};
 use klamm_protocol::describe_share_group_offsets::Activity;
 

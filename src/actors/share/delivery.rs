@@ -18,6 +18,7 @@ use super::demand::{Familiarity, Filling, Order};
 use super::reading::{Cache, Chunk, ScanRules};
 use super::store::Writer;
 use klamm_engine::share::{Counts, SharePartition};
+use klamm_model::queue::AcknowledgeType;
 use klamm_model::{lock, Now, Offset, Refusal, Uptime};
 
 /// While members fetch, the fence is checked at least this often. Without writes, nothing else would show a reset.
@@ -100,11 +101,15 @@ impl Delivery {
             to,
         }: Acknowledge,
     ) {
+        let only_renews = acknowledgements
+            .iter()
+            .all(|it| it.1 == AcknowledgeType::Renew);
         match self
             .core
             .acknowledge(Now::read(), &holder, &acknowledgements)
         {
-            Ok(()) if self.core.has_changes() => self.confirmations.push(to),
+            // Even without changes, since it may repeat those of the write in flight.
+            Ok(()) if !only_renews => self.confirmations.push(to),
             outcome => _ = to.send(outcome),
         }
     }
@@ -252,7 +257,10 @@ impl Delivery {
     }
 
     fn write(&mut self, orders: &VecDeque<Order>, now: Now, context: &mut ActorContext) {
-        let is_awaited = || orders.iter().any(|it| it.write_needed > self.writes_done);
+        let is_awaited = || {
+            !self.confirmations.is_empty()
+                || orders.iter().any(|it| it.write_needed > self.writes_done)
+        };
         let Some(writer) = self
             .writer
             .take_if(|_| self.core.has_changes() || is_awaited())

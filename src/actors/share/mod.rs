@@ -28,7 +28,6 @@ mod store;
 
 use std::collections::HashMap;
 use std::future::Future;
-use std::ops::Range;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -45,9 +44,8 @@ use crate::tier::Tiers;
 use actor::{Acknowledge, Release, ShareActor};
 use demand::Order;
 use klamm_engine::metadata::{BrokerDefaults, MetadataImage};
-use klamm_engine::share::{Counts, Holder};
-use klamm_model::queue::AcknowledgeType;
-use klamm_model::{lock, BrokerId, ErrorCode, LeaderEpoch, Offset, PartitionId, Refusal};
+use klamm_engine::share::{Acknowledgements, Counts, Holder};
+use klamm_model::{lock, BrokerId, ErrorCode, LeaderEpoch, PartitionId, Refusal};
 
 pub use coordinators::StateCore;
 pub use demand::{Delivered, Demand, Familiarity};
@@ -62,8 +60,6 @@ const CACHE_BYTES: usize = 64 << 20;
 
 /// A group, and a partition that it reads.
 type Key = (Arc<str>, PartitionId);
-/// What a member says about its records in one partition, in the order of their offsets.
-pub type Acknowledgements = Vec<(Range<Offset>, AcknowledgeType)>;
 
 /// The parts of a node that share groups use.
 pub struct ShareResources {

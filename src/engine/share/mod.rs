@@ -29,7 +29,9 @@ mod stored;
 
 pub use locks::Holder;
 pub use messages::{Answer, EpochHistory, Fence, Mark, Operation, Request, Summary};
-pub use partition::{Acquired, Counts, DeadLetters, Scanned, SharePartition, Wanted};
+pub use partition::{
+    Acknowledgements, Acquired, Counts, DeadLetters, Scanned, SharePartition, Wanted,
+};
 pub use records::{restored_share_state, StateRecord};
 pub use shard::StateShard;
 pub use spans::{Cause, RecordState, Span, Spans};

@@ -6,7 +6,7 @@
 //!          └─────────────────┘  dead letter
 //! ```
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::mem::take;
 use std::num::NonZeroU64;
 use std::ops::Range;
@@ -25,6 +25,9 @@ const CHANGES_MAX: usize = 50_000;
 /// A read isn't worth it with room for fewer records.
 const SCAN_RECORDS_MIN: i64 = 1_000;
 
+/// What a member says about its records in one partition, in the order of their offsets.
+pub type Acknowledgements = Vec<(Range<Offset>, AcknowledgeType)>;
+
 /// Invariant: each unfinished record below `scanned_to` is in exactly one of the backlog, the locks, a write and the dead letters.
 pub struct SharePartition {
     /// It may be replaced at any time, unless the ordering or the isolation differ.
@@ -37,6 +40,8 @@ pub struct SharePartition {
     inherited: Spans,
     backlog: Backlog,
     locks: Locks,
+    /// By session, the last request that has accepted or rejected records.
+    settled: BTreeMap<u64, Acknowledgements>,
     dead: VecDeque<(Run, Cause)>,
     changes: Vec<Span>,
     /// The records of those changes, and of the write in flight.
@@ -109,6 +114,7 @@ impl SharePartition {
             inherited,
             backlog: Backlog::default(),
             locks: Locks::default(),
+            settled: BTreeMap::new(),
             dead: VecDeque::new(),
             changes: Vec::new(),
             changed: Vec::new(),
@@ -212,6 +218,9 @@ impl SharePartition {
     }
 
     /// Applies all of these or none. They count once the next write is committed. Offsets below the start are ignored.
+    ///
+    /// A member may repeat its last request that has accepted or rejected records, since it may have timed out. Those records
+    /// are never delivered again, so the request can't be about a later delivery.
     pub fn acknowledge(
         &mut self,
         now: Now,
@@ -219,7 +228,14 @@ impl SharePartition {
         acknowledgements: &[(Range<Offset>, AcknowledgeType)],
     ) -> Result<(), Refusal> {
         self.expire(now);
-        for (offsets, kind) in acknowledgements {
+        let is_repeated = self
+            .settled
+            .get(&holder.session)
+            .is_some_and(|it| it == acknowledgements);
+        let new = acknowledgements
+            .iter()
+            .filter(|it| !is_repeated || it.1 == AcknowledgeType::Renew);
+        for (offsets, kind) in new.clone() {
             let reason = match self
                 .locks
                 .first_not_held(holder, offsets.start.max(self.start)..offsets.end)
@@ -234,8 +250,10 @@ impl SharePartition {
             };
             return Err(Refusal::new(ErrorCode::InvalidRecordState, reason));
         }
-        for (offsets, kind) in acknowledgements {
+        let mut settles = false;
+        for (offsets, kind) in new {
             for run in self.locks.remove(offsets.clone()) {
+                settles |= matches!(kind, AcknowledgeType::Accept | AcknowledgeType::Reject);
                 match kind {
                     AcknowledgeType::Accept | AcknowledgeType::Gap => {
                         self.change(run, RecordState::Finished)
@@ -246,11 +264,15 @@ impl SharePartition {
                 }
             }
         }
+        if settles {
+            self.settled.insert(holder.session, acknowledgements.into());
+        }
         Ok(())
     }
 
     /// The member's session has ended. Its deliveries count, or a record that crashes consumers would return forever.
     pub fn release(&mut self, holder: &Holder) {
+        self.settled.remove(&holder.session);
         for run in self.locks.remove_if(|it| it.holder == *holder) {
             self.retry(run, None);
         }
