@@ -90,3 +90,18 @@ fn a_partition_sleeps_while_members_wait_and_wakes_for_a_retry() {
     queue.append(1);
     assert_eq!(member.fetch(1), [(1..=1, 1)]);
 }
+
+#[test]
+fn delayed_records_are_counted_only_when_all_are_read() {
+    let queue = Queue::start(&["klamm.share.ordering=key"]);
+    let delayed = || queue.described()["partitions"][0]["delayed"].as_i64();
+    let mut member = queue.join("a");
+    queue.write("a", &[]);
+    member.fetch(1);
+    for key in ["a", "b"] {
+        queue.write(key, &[]);
+    }
+    assert_eq!(delayed(), None);
+    member.fetch(1);
+    assert_eq!(delayed(), Some(1));
+}

@@ -18,7 +18,7 @@ use crate::partition::PartitionHandle;
 use crate::status::{ActorStatus, Kind, NoGauges, Registration};
 use crate::tier::TieredLog;
 use klamm_engine::share::{Acknowledgements, Holder};
-use klamm_model::{lock, LeaderEpoch, Now, Refusal, Uptime};
+use klamm_model::{lock, LeaderEpoch, Offset, Refusal, Uptime};
 use klamm_protocol::describe_share_group_offsets::Activity;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -222,17 +222,19 @@ impl Handler<Release> for ShareActor {
 
 #[derive(Message)]
 #[rtype(result = "Option<Activity>")]
-pub(super) struct Inspect;
+pub(super) struct Inspect {
+    pub log_end: Offset,
+}
 
 impl Handler<Inspect> for ShareActor {
     type Result = Option<Activity>;
 
-    fn handle(&mut self, _: Inspect, _: &mut Self::Context) -> Option<Activity> {
-        let core = &self.delivery.as_ref()?.core;
-        let (locked, oldest) = core.locked();
+    fn handle(&mut self, Inspect { log_end }: Inspect, _: &mut Self::Context) -> Option<Activity> {
+        let delivery = self.delivery.as_ref()?;
+        let (locked, oldest) = delivery.core.locked();
         Some(Activity {
             locked,
-            delayed: core.delayed(Now::read()),
+            delayed: delivery.delayed(log_end).unwrap_or(-1),
             oldest_holder: oldest.map(|it| it.member.to_string()),
         })
     }

@@ -114,6 +114,14 @@ impl Delivery {
         }
     }
 
+    /// How many records wait for their time or their key. `None` if that depends on unscanned ones below this end of the log.
+    pub fn delayed(&self, end: Offset) -> Option<i64> {
+        let rules = self.rules?;
+        let is_known =
+            !(rules.reads_delays || rules.reads_keys) || self.core.first_unscanned() >= end;
+        is_known.then(|| self.core.delayed(Now::read()))
+    }
+
     /// Whether nothing would be lost with the actor.
     pub fn is_at_rest(&self) -> bool {
         self.core.locked().0 == 0 && self.writer.is_some() && !self.is_writing_dead_letters

@@ -145,7 +145,7 @@ impl Shares {
         });
         let end = end.await.ok()?.offset;
         let activity = match self.actor(&(group.clone(), id)) {
-            Some(actor) => actor.ask(Inspect).await.ok().flatten(),
+            Some(actor) => actor.ask(Inspect { log_end: end }).await.ok().flatten(),
             None => None,
         };
         Some(LeaderView {

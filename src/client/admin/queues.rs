@@ -30,7 +30,7 @@ pub struct QueuePartition {
     pub lag: Option<i64>,
     /// How many of them members hold. `None` unless members have recently fetched.
     pub locked: Option<i64>,
-    /// How many of those that the leader has read wait for their time or their key. `None` likewise.
+    /// How many wait for their time or their key. `None` likewise, or if that depends on records that the leader hasn't read.
     pub delayed: Option<i64>,
     /// The member that holds the first locked record.
     pub oldest_holder: Option<String>,
@@ -150,7 +150,11 @@ impl Admin {
                 start: (it.start_offset >= Offset::ZERO).then_some(it.start_offset),
                 lag: (it.lag >= 0).then_some(it.lag),
                 locked: it.activity.as_ref().map(|it| it.locked),
-                delayed: it.activity.as_ref().map(|it| it.delayed),
+                delayed: it
+                    .activity
+                    .as_ref()
+                    .map(|it| it.delayed)
+                    .filter(|it| *it >= 0),
                 oldest_holder: it.activity.and_then(|it| it.oldest_holder),
             })
         })))

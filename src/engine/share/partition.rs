@@ -126,14 +126,18 @@ impl SharePartition {
 
     /// Where to read more of the log, unless too many records are unfinished.
     pub fn next_to_scan(&self) -> Option<Offset> {
+        let room_min = (self.config.pending_max / 10).min(SCAN_RECORDS_MIN);
+        (self.unfinished + room_min <= self.config.pending_max && self.changes.len() < CHANGES_MAX)
+            .then(|| self.first_unscanned())
+    }
+
+    /// The first offset that is neither scanned nor known to be finished.
+    pub fn first_unscanned(&self) -> Offset {
         let finished = self
             .inherited
             .at(self.scanned_to)
             .filter(|it| it.state == RecordState::Finished);
-        let next = finished.map_or(self.scanned_to, |it| it.offsets.end);
-        let room_min = (self.config.pending_max / 10).min(SCAN_RECORDS_MIN);
-        (self.unfinished + room_min <= self.config.pending_max && self.changes.len() < CHANGES_MAX)
-            .then_some(next)
+        finished.map_or(self.scanned_to, |it| it.offsets.end)
     }
 
     /// Takes what a read has found below `end`, as far as there is room. The other offsets have nothing to deliver.
@@ -343,9 +347,18 @@ impl SharePartition {
         (self.locks.records, self.locks.first().map(|it| &it.holder))
     }
 
-    /// Counts the records that wait for their time or their key.
+    /// Counts the records that wait for their time or their key. Of unscanned ones, only a stored back-off is known.
     pub fn delayed(&self, now: Now) -> i64 {
-        self.backlog.delayed(now.wall)
+        let backing_off = self
+            .inherited
+            .from(self.scanned_to)
+            .map(|it| match it.state {
+                RecordState::Available(_, Some(due)) if due > now.wall => {
+                    it.offsets.end - it.offsets.start.max(self.scanned_to)
+                }
+                _ => 0,
+            });
+        self.backlog.delayed(now.wall) + backing_off.sum::<i64>()
     }
 
     /// Passes the next offsets below `end` that have the same inherited state.

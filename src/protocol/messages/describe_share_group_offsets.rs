@@ -93,7 +93,7 @@ pub struct ResponsePartition {
 pub struct Activity {
     /// Those that members hold.
     pub locked: i64,
-    /// Those that wait for their time, or for an earlier record of their key.
+    /// Those that wait for their time, or for an earlier record of their key; -1 if unread records may wait too.
     pub delayed: i64,
     /// The member that holds the first locked record.
     pub oldest_holder: Option<String>,
