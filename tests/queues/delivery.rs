@@ -120,3 +120,30 @@ fn deleted_records_are_skipped_and_reported() {
         .broker
         .wait_for_log("4 unfinished offsets were deleted");
 }
+
+#[test]
+fn unfinished_records_that_compaction_removes_are_lost() {
+    let queue = Queue::start_with(setup().with("log.cleaner_backoff_ms", 10), &[]);
+    queue.run(
+        "topic alter jobs -c cleanup.policy=compact -c segment.ms=1 -c min.cleanable.dirty.ratio=0",
+    );
+    let (mut member, mut wire) = (queue.join("a"), queue.broker.connect());
+    // When they are removed, offset 0 is locked, 1 is read, and 2 is unread.
+    queue.write("a", &[]);
+    queue.write("b", &[]);
+    member.fetch(1);
+    for key in ["a", "a", "b"] {
+        queue.write(key, &[]);
+    }
+    let mut end = 5;
+    eventually("they are removed", || {
+        assert!(queue.write(&end.to_string(), &[]).is_ok());
+        end += 1;
+        wire.read_all(TOPIC, 0)[0].0 == 3
+    });
+    member.acknowledge(0..=0, Gap);
+    // The leader may still have offset 1 in memory.
+    let lost = 3 - i64::from(member.fetch(1) == [(1..=1, 1)]);
+    member.fetch(1);
+    eventually("they are counted", || queue.lost() == lost);
+}

@@ -14,6 +14,7 @@ mod workers;
 use klamm::model::{ErrorCode, Timestamp};
 use klamm::record::{BatchBuilder, Codec, Header, ProducerStamp};
 use klamm_harness::binary::klamm;
+use klamm_harness::http::{get, http_address};
 use klamm_harness::{Broker, Setup};
 use member::Member;
 
@@ -95,6 +96,16 @@ impl Queue {
 
     fn try_run(&self, line: &str) -> Result<String, String> {
         run(&self.broker.address.to_string(), line)
+    }
+
+    fn lost(&self) -> i64 {
+        let (_, metrics) = get(http_address(&self.broker), "/metrics");
+        let values = metrics
+            .lines()
+            .filter(|it| it.starts_with("klamm_share_records_lost_total"));
+        values
+            .map(|it| it.rsplit(' ').next().unwrap().parse::<i64>().unwrap())
+            .sum()
     }
 
     fn described(&self) -> serde_json::Value {

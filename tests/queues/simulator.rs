@@ -70,6 +70,7 @@ impl World {
         let (size, keys) = [(1, 1), (1, 40), (30, 1)][seed as usize % 3];
         let records = Vec::from_iter((0..END).step_by(size).map(|first| Scanned {
             offsets: Offset(first)..Offset(first + size as i64),
+            is_hidden: false,
             due: rng.one_in(2).then(|| Timestamp(rng.below(90_000) as i64)),
             key: NonZeroU64::new(rng.below(keys) as u64),
         }));
@@ -225,6 +226,7 @@ impl World {
             .skip((fault == Some(Fault::SkipsRecords)).into())
             .map(|it| Scanned {
                 offsets: it.offsets.clone(),
+                is_hidden: it.is_hidden,
                 due: it.due.filter(|_| fault != Some(Fault::IgnoresDelays)),
                 key: it.key.filter(|_| fault != Some(Fault::IgnoresKeys)),
             });

@@ -210,7 +210,10 @@ impl Delivery {
             async move { place.scan(offset, rules, &more).await },
             |delivery, (chunk, found)| {
                 delivery.log_end = None;
-                delivery.core.scan(found, chunk.end());
+                let missing = delivery.core.scan(found, chunk.end());
+                if missing > 0 && delivery.place.is_compacted() {
+                    delivery.core.counts.lost += missing;
+                }
                 chunk
             },
         );

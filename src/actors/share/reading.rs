@@ -13,6 +13,7 @@ use tokio::task::spawn_blocking;
 use super::actor::Place;
 use super::CACHE_BYTES;
 use crate::partition::{AbortedTransactions, FirstBatch, Read, ReadFrom, Reader};
+use klamm_engine::metadata::TopicConfig;
 use klamm_engine::share::Scanned;
 use klamm_model::{lock, ErrorCode, Isolation, Offset, Refusal};
 use klamm_record::{Batch, BatchHeader, RecordError};
@@ -82,8 +83,7 @@ impl Chunk {
             .filter(|(it, _)| it.base_offset <= offset)
     }
 
-    /// The records that members may get.
-    fn deliverable(&self, rules: ScanRules) -> Result<Vec<Scanned>, RecordError> {
+    fn scan(&self, rules: ScanRules) -> Result<Vec<Scanned>, RecordError> {
         let start = self.batches[0].0.base_offset;
         let aborted = self
             .aborted
@@ -92,13 +92,15 @@ impl Chunk {
         let is_aborted = |header| aborted.as_ref().is_some_and(|it| it.contains(header));
         let mut found = Vec::new();
         for (header, range) in &self.batches {
-            if header.attributes.is_control() || header.record_count == 0 || is_aborted(header) {
+            if header.record_count == 0 {
                 continue;
             }
-            match rules.needs_records(header) {
+            let is_hidden = header.attributes.is_control() || is_aborted(header);
+            match !is_hidden && rules.needs_records(header) {
                 true => found.extend(rules.scan_records(self.bytes.slice(range.clone()))?),
                 false => found.push(Scanned {
                     offsets: header.base_offset..header.next_offset(),
+                    is_hidden,
                     due: None,
                     key: None,
                 }),
@@ -136,7 +138,12 @@ impl ScanRules {
                 {
                     last.offsets.end = offsets.end
                 }
-                _ => found.push(Scanned { offsets, due, key }),
+                _ => found.push(Scanned {
+                    offsets,
+                    is_hidden: false,
+                    due,
+                    key,
+                }),
             }
         }
         Ok(found)
@@ -160,7 +167,7 @@ impl Place {
             return Ok(None);
         };
         let is_slow = chunk.batches.iter().any(|(it, _)| rules.needs_records(it));
-        let scan = move || chunk.deliverable(rules).map(|found| Some((chunk, found)));
+        let scan = move || chunk.scan(rules).map(|found| Some((chunk, found)));
         match is_slow {
             true => decoding(scan).await,
             false => scan().map_err(undecodable),
@@ -194,6 +201,14 @@ impl Place {
         self.replica
             .read_at_end(&mut self.request(offset, isolation))
             .is_some()
+    }
+
+    /// Otherwise offsets without records are gaps that a mirror or a restore has left.
+    pub fn is_compacted(&self) -> bool {
+        let image = self.shares.image();
+        let defaults = self.shares.resources.defaults.as_of(&image, None);
+        let topic = image.topic(self.replica.id().topic_id);
+        topic.is_some_and(|it| TopicConfig::of(it, &defaults).cleanup_policy.compacts())
     }
 
     /// Whether a read may have to wait for memory.

@@ -61,11 +61,13 @@ pub struct Counts {
     pub lost: i64,
 }
 
-/// Consecutive records of one batch that can be delivered.
+/// Consecutive records of one batch.
 #[derive(Clone, Debug)]
 pub struct Scanned {
     /// Just one if there is a key.
     pub offsets: Range<Offset>,
+    /// Whether they are markers or aborted, so that no member gets them.
+    pub is_hidden: bool,
     /// If a header delays them.
     pub due: Option<Timestamp>,
     /// A hash, if the group orders by key.
@@ -140,19 +142,29 @@ impl SharePartition {
         finished.map_or(self.scanned_to, |it| it.offsets.end)
     }
 
-    /// Takes what a read has found below `end`, as far as there is room. The other offsets have nothing to deliver.
-    pub fn scan(&mut self, found: impl IntoIterator<Item = Scanned>, end: Offset) {
-        for Scanned { offsets, due, key } in found {
-            self.skip_to(offsets.start);
+    /// Takes what a read has found below `end`, as far as there is room. Returns how many unfinished offsets had no record.
+    pub fn scan(&mut self, found: impl IntoIterator<Item = Scanned>, end: Offset) -> i64 {
+        let mut missing = 0;
+        for Scanned {
+            offsets,
+            is_hidden,
+            due,
+            key,
+        } in found
+        {
+            missing += self.skip_to(offsets.start);
+            if is_hidden {
+                self.skip_to(offsets.end);
+            }
             while self.scanned_to < offsets.end {
                 let room @ 1.. = self.config.pending_max - self.unfinished else {
-                    return;
+                    return missing;
                 };
                 let (part, state) = self.advance(offsets.end.min(self.scanned_to + room));
                 self.admit(part, key, state.unwrap_or(RecordState::Available(0, due)));
             }
         }
-        self.skip_to(end);
+        missing + self.skip_to(end)
     }
 
     /// The log's records below this offset are deleted. Members may still finish those that they hold.
@@ -173,7 +185,7 @@ impl SharePartition {
                 .backlog
                 .peek(now.wall, wanted.records_max - wanted.acquired)?;
             if run.first < self.log_start {
-                self.counts.lost += self.discard_next(self.log_start - run.first);
+                self.discard_next(self.log_start - run.first);
             } else if run.deliveries >= self.config.delivery_limit {
                 // The limit was lowered.
                 self.backlog.take(run.len());
@@ -189,13 +201,11 @@ impl SharePartition {
         self.backlog.has_due()
     }
 
-    /// Finishes at most this many records from the next one on, since they are no longer in the log. Returns their number.
-    pub fn discard_next(&mut self, count: i64) -> i64 {
-        let Some(run) = self.backlog.take(count) else {
-            return 0;
-        };
-        self.change(run, RecordState::Finished);
-        run.len()
+    /// Finishes at most this many records from the next one on, since they are no longer in the log.
+    pub fn discard_next(&mut self, count: i64) {
+        if let Some(run) = self.backlog.take(count) {
+            self.lose(run);
+        }
     }
 
     /// Locks the next records of one batch, unless a limit forbids it.
@@ -259,9 +269,9 @@ impl SharePartition {
             for run in self.locks.remove(offsets.clone()) {
                 settles |= matches!(kind, AcknowledgeType::Accept | AcknowledgeType::Reject);
                 match kind {
-                    AcknowledgeType::Accept | AcknowledgeType::Gap => {
-                        self.change(run, RecordState::Finished)
-                    }
+                    // Only offsets that had records are delivered.
+                    AcknowledgeType::Gap => self.lose(run),
+                    AcknowledgeType::Accept => self.change(run, RecordState::Finished),
                     AcknowledgeType::Reject => self.give_up(run, Cause::Rejected),
                     AcknowledgeType::Renew => self.lock(now, holder, run),
                     _ => self.retry(run, self.backoff(now, run)),
@@ -454,6 +464,11 @@ impl SharePartition {
             Some(_) => self.change(run, RecordState::Archiving(run.deliveries, cause)),
             None => self.change(run, RecordState::Finished),
         }
+    }
+
+    fn lose(&mut self, run: Run) {
+        self.counts.lost += run.len();
+        self.change(run, RecordState::Finished);
     }
 
     fn change(&mut self, run: Run, state: RecordState) {
