@@ -1,5 +1,6 @@
 //! Locks, acknowledgements and sessions.
 
+use klamm::client::{Client, ProducerConfig, ProducerRecord};
 use klamm::model::queue::AcknowledgeType::*;
 use klamm_harness::eventually;
 
@@ -146,4 +147,30 @@ fn unfinished_records_that_compaction_removes_are_lost() {
     let lost = 3 - i64::from(member.fetch(1) == [(1..=1, 1)]);
     member.fetch(1);
     eventually("they are counted", || queue.lost() == lost);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_committed_records_are_delivered_and_the_others_are_not_lost() {
+    let queue = Queue::start(&["share.isolation.level=read_committed"]);
+    queue.run("topic alter jobs -c cleanup.policy=compact");
+    let client = Client::connect(&*queue.broker.address.to_string())
+        .await
+        .unwrap();
+    let producer = client.transactional_producer(ProducerConfig::default(), "shop");
+    let mut member = queue.join("a");
+    for commits in [false, true] {
+        let transaction = producer.begin().await.unwrap();
+        let record = ProducerRecord::to(TOPIC)
+            .key("k".as_bytes())
+            .value("job".as_bytes());
+        transaction.send(record).await.unwrap().await.unwrap();
+        assert!(member.gets_nothing());
+        match commits {
+            true => transaction.commit().await.unwrap(),
+            false => transaction.abort().await.unwrap(),
+        }
+    }
+    assert_eq!(member.fetch(9), [(2..=2, 1)]);
+    member.acknowledge(2..=2, Accept);
+    assert_eq!(queue.lost(), 0);
 }

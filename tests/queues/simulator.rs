@@ -17,6 +17,9 @@ const PARTITION: PartitionId = PartitionId {
     partition: 0,
 };
 const END: i64 = 900;
+/// A transaction that begins here is open for the first seconds.
+const UNDECIDED: Offset = Offset(60);
+const DECIDED_AT_MS: i64 = 3_000;
 
 /// A mistake that the checks must find.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -28,6 +31,15 @@ enum Fault {
     IgnoresKeys,
     SkipsRecords,
     LosesPages,
+    LosesLocks,
+    ForgetsDeliveries,
+    CountsDeliveriesTwice,
+    ShowsHiddenRecords,
+    ReadsUndecidedRecords,
+    IgnoresDeliveryLimit,
+    IgnoresLockLimit,
+    IgnoresPendingLimit,
+    KeepsDeadLetters,
 }
 
 struct Leader {
@@ -56,6 +68,8 @@ struct World {
     accepted: BTreeSet<i64>,
     confirmed: BTreeSet<i64>,
     dead: BTreeSet<i64>,
+    /// The deliveries of each offset, after the last write.
+    stored_counts: Vec<u8>,
 }
 
 type Check = Result<(), &'static str>;
@@ -64,13 +78,21 @@ fn require(holds: bool, otherwise: &'static str) -> Check {
     holds.then_some(()).ok_or(otherwise)
 }
 
+/// The offsets that members should get.
+fn visible(records: &[Scanned]) -> impl Iterator<Item = i64> + '_ {
+    records
+        .iter()
+        .filter(|it| !it.is_hidden)
+        .flat_map(|it| it.offsets.start.0..it.offsets.end.0)
+}
+
 impl World {
     fn new(seed: u64, fault: Option<Fault>) -> World {
         let mut rng = Rng::new(seed);
         let (size, keys) = [(1, 1), (1, 40), (30, 1)][seed as usize % 3];
         let records = Vec::from_iter((0..END).step_by(size).map(|first| Scanned {
             offsets: Offset(first)..Offset(first + size as i64),
-            is_hidden: false,
+            is_hidden: rng.one_in(20),
             due: rng.one_in(2).then(|| Timestamp(rng.below(90_000) as i64)),
             key: NonZeroU64::new(rng.below(keys) as u64),
         }));
@@ -96,6 +118,7 @@ impl World {
             accepted: BTreeSet::new(),
             confirmed: BTreeSet::new(),
             dead: BTreeSet::new(),
+            stored_counts: vec![0; END as usize],
         }
     }
 
@@ -111,6 +134,7 @@ impl World {
                 1 => self.reload()?,
                 2 => self.now.wall.0 += self.rng.below(2_000) as i64 - 1_000,
                 3 => self.repeat_old_write()?,
+                4..10 if self.fault == Some(Fault::KeepsDeadLetters) => {}
                 4..10 => self.write_dead_letters(leader),
                 10..40 => self.fetch(leader)?,
                 40..70 => self.acknowledge(leader)?,
@@ -118,7 +142,8 @@ impl World {
             }
             if self.summary().start == Offset(END) {
                 return require(
-                    (0..END).all(|it| self.accepted.contains(&it) || self.dead.contains(&it)),
+                    visible(&self.records)
+                        .all(|it| self.accepted.contains(&it) || self.dead.contains(&it)),
                     "a record is lost",
                 );
             }
@@ -181,8 +206,15 @@ impl World {
         })
         .unwrap();
         let (summary, spans) = self.stored();
+        let mut config = self.config.clone();
+        match self.fault {
+            Some(Fault::IgnoresDeliveryLimit) => config.delivery_limit += 1,
+            Some(Fault::IgnoresLockLimit) => config.locks_max += 1,
+            Some(Fault::IgnoresPendingLimit) => config.pending_max = END,
+            _ => {}
+        }
         self.leaders.push(Leader {
-            core: SharePartition::new(self.config.clone(), summary.start, spans),
+            core: SharePartition::new(config, summary.start, spans),
             fence: summary.fence,
             sequence: 0,
             held: BTreeMap::new(),
@@ -220,17 +252,45 @@ impl World {
                     .is_some_and(|it| it.state == RecordState::Finished)
         };
         let leader = &mut self.leaders[index];
-        let found = self
+        if fault == Some(Fault::LosesLocks) {
+            leader.core = SharePartition::new(self.config.clone(), summary.start, spans.clone());
+        }
+        let stable = if now.uptime.0 < DECIDED_AT_MS {
+            UNDECIDED
+        } else {
+            Offset(END)
+        };
+        let end = if fault == Some(Fault::ReadsUndecidedRecords) {
+            Offset(END)
+        } else {
+            stable
+        };
+        let unscanned = leader.core.first_unscanned();
+        let next = self
             .records
+            .partition_point(|it| it.offsets.end <= unscanned);
+        let found = self.records[next..]
             .iter()
             .skip((fault == Some(Fault::SkipsRecords)).into())
+            .take_while(|it| it.offsets.end <= end)
             .map(|it| Scanned {
                 offsets: it.offsets.clone(),
-                is_hidden: it.is_hidden,
+                is_hidden: it.is_hidden && fault != Some(Fault::ShowsHiddenRecords),
                 due: it.due.filter(|_| fault != Some(Fault::IgnoresDelays)),
                 key: it.key.filter(|_| fault != Some(Fault::IgnoresKeys)),
             });
-        leader.core.scan(found, Offset(END));
+        leader.core.scan(found, end);
+        // Counting is slow.
+        if self.rng.one_in(20) {
+            let scanned = visible(&self.records)
+                .map(Offset)
+                .take_while(|it| *it < unscanned);
+            let pending = scanned.filter(|it| !is_finished(*it)).count() as i64;
+            require(
+                pending <= self.config.pending_max,
+                "too many records are pending",
+            )?;
+        }
         leader.core.expire(now);
         let holder = Holder {
             session: self.rng.below(3) as u64,
@@ -249,20 +309,31 @@ impl World {
             let earlier = self
                 .records
                 .partition_point(|it| it.offsets.end <= offsets.start);
-            let Scanned { due, key, .. } = self.records[earlier];
+            let Scanned {
+                is_hidden,
+                due,
+                key,
+                ..
+            } = self.records[earlier];
+            require(!is_hidden, "a marker or an aborted record comes")?;
+            require(offsets.end <= stable, "an undecided record comes")?;
             require(
                 deliveries > 1 || due <= Some(now.wall),
                 "a record comes early",
             )?;
             require(
-                deliveries <= 3 && leader.core.locked().0 <= 100,
-                "a limit is exceeded",
+                deliveries <= self.config.delivery_limit,
+                "a record comes too often",
+            )?;
+            require(
+                leader.core.locked().0 <= self.config.locks_max,
+                "too many records are locked",
             )?;
             require(
                 key.is_none()
                     || self.records[..earlier]
                         .iter()
-                        .all(|it| it.key != key || is_finished(it.offsets.start)),
+                        .all(|it| it.key != key || it.is_hidden || is_finished(it.offsets.start)),
                 "a key is out of order",
             )?;
             for offset in offsets.start.0..offsets.end.0 {
@@ -315,7 +386,7 @@ impl World {
 
     fn write(&mut self, index: usize) -> Check {
         let (current, leader) = (self.summary().fence, &mut self.leaders[index]);
-        let Some((changes, confirmed)) = leader.writing.take() else {
+        let Some((mut changes, confirmed)) = leader.writing.take() else {
             leader.sequence += i32::from(leader.core.has_changes());
             leader.writing = Some((
                 leader.core.begin_write(),
@@ -328,6 +399,23 @@ impl World {
         } else {
             leader.fence
         };
+        for change in &mut changes {
+            match (&mut change.state, self.fault) {
+                (RecordState::Available(count @ 2, _), Some(Fault::ForgetsDeliveries)) => {
+                    *count = 0
+                }
+                (RecordState::Available(count, _), Some(Fault::CountsDeliveriesTwice)) => {
+                    *count *= 2
+                }
+                _ => {}
+            }
+        }
+        let changed = Vec::from_iter(
+            changes
+                .iter()
+                .filter(|it| it.state != RecordState::Finished)
+                .flat_map(|it| it.offsets.start.0..it.offsets.end.0),
+        );
         let write = Operation::Write(PARTITION, fence, leader.sequence, changes);
         self.sent.push(write.clone());
         let Ok(Answer::Stored(_, start)) = self.ask(write) else {
@@ -341,7 +429,29 @@ impl World {
         require(
             self.leaders[index].fence == current,
             "an old write takes effect",
-        )
+        )?;
+        self.check_delivery_counts(changed)
+    }
+
+    fn check_delivery_counts(&mut self, offsets: Vec<i64>) -> Check {
+        if offsets.is_empty() {
+            return Ok(());
+        }
+        let (_, spans) = self.stored();
+        for offset in offsets {
+            let count = match spans.at(Offset(offset)).map(|it| it.state) {
+                Some(RecordState::Available(count, _) | RecordState::Archiving(count, _)) => count,
+                Some(RecordState::Finished) => continue,
+                None => 0,
+            };
+            let before = std::mem::replace(&mut self.stored_counts[offset as usize], count);
+            require(before <= count, "a stored count falls")?;
+            require(
+                count <= self.config.delivery_limit,
+                "a stored count is too high",
+            )?;
+        }
+        Ok(())
     }
 
     fn write_dead_letters(&mut self, index: usize) {
@@ -373,9 +483,22 @@ fn each_planted_fault_is_found() {
         (Fault::IgnoresDelays, "a record comes early"),
         (Fault::IgnoresKeys, "a key is out of order"),
         (Fault::LosesPages, "replay gives another state"),
+        (Fault::LosesLocks, "two members hold a record"),
+        (Fault::ForgetsDeliveries, "a stored count falls"),
+        (Fault::CountsDeliveriesTwice, "a stored count is too high"),
+        (
+            Fault::ShowsHiddenRecords,
+            "a marker or an aborted record comes",
+        ),
+        (Fault::ReadsUndecidedRecords, "an undecided record comes"),
+        (Fault::IgnoresDeliveryLimit, "a record comes too often"),
+        (Fault::IgnoresLockLimit, "too many records are locked"),
+        (Fault::IgnoresPendingLimit, "too many records are pending"),
+        (Fault::KeepsDeadLetters, "a record never finishes"),
     ] {
+        // The first seed has large batches, and is the quickest.
         assert!(
-            (0..9).any(|seed| World::new(seed, Some(fault)).run() == Err(violation)),
+            (2..11).any(|seed| World::new(seed, Some(fault)).run() == Err(violation)),
             "{fault:?}"
         );
     }
