@@ -11,7 +11,7 @@ use klamm_harness::{eventually, Cluster, NODES};
 fn run(cluster: &Cluster, arguments: &[&str]) -> (bool, String) {
     let output = klamm()
         .args(arguments)
-        .args(["--bootstrap", &cluster.bootstrap()])
+        .env("KLAMM_BOOTSTRAP", cluster.bootstrap())
         .output()
         .unwrap();
     let printed = [output.stdout, output.stderr].concat();

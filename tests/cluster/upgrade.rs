@@ -239,7 +239,7 @@ async fn a_cluster_of_release_0_2_keeps_its_transactions_offsets_and_schemas_in_
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "builds release 0.3.0 from the repository's history"]
-async fn a_cluster_of_release_0_3_keeps_them_too_and_then_survives_a_lost_log_tail() {
+async fn a_cluster_of_release_0_3_keeps_them_too_gets_queues_and_survives_a_lost_log_tail() {
     let mut cluster = upgrade_with_transactions_and_schemas("0.3.0").await;
     let client = cluster.client().await;
     let written = cluster.read_partition(&client, TOPIC, 0).await;
@@ -253,6 +253,12 @@ async fn a_cluster_of_release_0_3_keeps_them_too_and_then_survives_a_lost_log_ta
     cluster.restart(&NODES);
     cluster.await_in_sync(TOPIC).await;
     assert_eq!(cluster.read_partition(&client, TOPIC, 0).await, written);
+
+    // A share group gets what the release has written, and its next member continues from the stored state.
+    for value in RawCluster::of(&cluster).read_stable("payments", 0).values() {
+        let printed = succeeds(&cluster, &["queue", "work", "payments", "-n1", "--", "cat"]);
+        assert!(printed.contains(value), "{printed}");
+    }
 }
 
 async fn upgrade_with_transactions_and_schemas(version: &str) -> Cluster {

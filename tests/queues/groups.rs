@@ -8,7 +8,7 @@ use klamm_harness::eventually;
 
 use crate::*;
 
-fn reset(member: &mut Member, offset: i64) -> ErrorCode {
+pub fn reset(member: &mut Member, offset: i64) -> ErrorCode {
     let partitions = vec![alter::RequestPartition {
         partition_index: 0,
         start_offset: Offset(offset),

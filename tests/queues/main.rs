@@ -6,6 +6,7 @@ mod delivery;
 mod failures;
 mod groups;
 mod member;
+mod security;
 mod simulator;
 mod tools;
 mod waiting;
