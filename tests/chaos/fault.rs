@@ -6,7 +6,7 @@ use std::fmt;
 use std::time::{Duration, Instant};
 
 use klamm::client::Client;
-use klamm::model::{BrokerId, ErrorCode};
+use klamm::model::{BrokerId, ErrorCode, SHARE_STATE_TOPIC};
 use klamm_harness::mixed_writers::{PARTITIONS, TOPIC};
 use klamm_harness::network::{others, Cut, Network};
 use klamm_harness::proxy::{Corruption, DIRECTIONS};
@@ -20,6 +20,7 @@ use crate::bucket::{self, Bucket};
 use crate::disk_fault::DiskFault;
 use crate::groups::{COORDINATORS, OFFSETS_TOPIC};
 use crate::guest::{Visit, GUEST};
+use crate::queue;
 use crate::store::StoreFault;
 use crate::transactions::SOURCE;
 
@@ -128,6 +129,9 @@ pub enum Actor {
     Coordinator(i32),
     /// The coordinator of the transactional ids in this partition.
     TransactionCoordinator(i32),
+    /// It delivers this partition to the share group.
+    SharePartition(i32),
+    ShareCoordinator,
     Controller,
     Supervisor,
     /// One of the services that the node lists, chosen by this number.
@@ -170,6 +174,21 @@ impl Fault {
         let error_ms_max = CLOCK_ERRORS_MS_MAX[rng.below(CLOCK_ERRORS_MS_MAX.len())];
         let ahead_ms = rng.below(2 * error_ms_max) as i64 - error_ms_max as i64;
         Fault::StepClock(Target::random(rng), ahead_ms, Box::new(fault))
+    }
+
+    /// Breaks an actor that the share group needs.
+    pub fn random_of_queue(rng: &mut Rng) -> Fault {
+        let (partition, stall) = (partition(rng), rng.duration_below(DURATION_MAX));
+        let coordinator = Target::Leader(SHARE_STATE_TOPIC, 0);
+        let (target, actor) = match rng.below(4) {
+            0 => (coordinator, Actor::ShareCoordinator),
+            1 => (coordinator, Actor::Replica(SHARE_STATE_TOPIC, 0)),
+            _ => (
+                Target::Leader(TOPIC, partition),
+                Actor::SharePartition(partition),
+            ),
+        };
+        Fault::BreakActor(target, ActorFault::random(rng, stall), actor)
     }
 
     /// All kinds are equally likely.
@@ -461,6 +480,11 @@ async fn break_actor(client: &Client, node: BrokerId, fault: ActorFault, actor: 
             &["transaction_coordinator"],
             format!("{STATE_TOPIC}-{partition}"),
         ),
+        Actor::SharePartition(partition) => (
+            &["share_partition"],
+            format!("{}/{TOPIC}-{partition}", queue::GROUP),
+        ),
+        Actor::ShareCoordinator => (&["share_coordinator"], format!("{SHARE_STATE_TOPIC}-0")),
         Actor::Controller => (&["controller"], "controller".into()),
         Actor::Supervisor => (&["guardian"], "guardian".into()),
         Actor::Service(number) => (&["service"], choose(client, node, "service", number).await),

@@ -1,4 +1,4 @@
-//! Chaos: three real nodes under load from clients of both protocols, consumer groups and transactions. A seed chooses
+//! Chaos: three real nodes under load from clients of both protocols, consumer groups, a queue and transactions. A seed chooses
 //! one fault after the other, of nodes, their disks and clocks, the network, the object store, group members and transactional producers.
 //! Some happen while the voters change, while a fourth node joins or leaves, and while the balancer moves replicas.
 //!
@@ -17,6 +17,7 @@
 //! | `member_fault` | faults of members |
 //! | `journal` | what a member writes down |
 //! | `group_history` | checks journals and observations, for both group protocols |
+//! | `queue` | a share group, and the check of its deliveries and dead letters |
 //! | `transactions` | transactional writers and copiers, and the check of their history |
 //! | `connectors` | connectors that copy a file and a table, and the check of the copies |
 //!
@@ -25,7 +26,7 @@
 //! order. The readers have seen the same. Every group has received all records, and its committed offsets have never
 //! gone back. Each transaction is in all of its partitions or in none, none hangs, and the copy of a topic has each of its
 //! committed records once. Connectors have lost nothing, and doubled nothing where they promise that. All replicas have the same bytes.
-//! The backup is intact, and the bucket has no orphans.
+//! The queue has finished every record, and the rejected ones are dead letters. The backup is intact, and the bucket has no orphans.
 //!
 //! `KLAMM_CHAOS_SECONDS` sets the duration and `KLAMM_SEED` the faults. `just chaos MINUTES SEED` runs the test with all
 //! faults, in a build that can also break actors, fill disks, step clocks and record what was synced. A seed repeats the
@@ -47,6 +48,7 @@ mod member_fault;
 #[path = "../connect/servers/postgresql.rs"]
 mod postgresql_server;
 mod power_loss;
+mod queue;
 mod readers;
 mod store;
 mod transactions;
@@ -74,6 +76,7 @@ use fault::{Fault, Testbed};
 use groups::Groups;
 use guest::Visit;
 use member_fault::MemberFault;
+use queue::Queue;
 use readers::{Readers, Seen};
 use transactions::Transactions;
 
@@ -92,6 +95,7 @@ async fn no_fault_loses_an_acknowledged_record_and_the_cluster_recovers() {
     let writers = MixedWriters::start(&testbed.cluster, &[ONE_REQUEST]).await;
     let readers = Readers::start(&testbed.cluster, TOPIC).await;
     let mut groups = Groups::start(&testbed.cluster).await;
+    let queue = Queue::start(&testbed.cluster).await;
     let mut transactions = Transactions::start(&testbed.cluster).await;
     if let Some(bucket) = &testbed.bucket {
         bucket.tier_topics(&testbed.cluster).await;
@@ -99,6 +103,7 @@ async fn no_fault_loses_an_acknowledged_record_and_the_cluster_recovers() {
     writers.await_all(RECORDS_BETWEEN).await;
     let cold_reader = ColdReader::start(&testbed.cluster, ends(&client).await).await;
     groups.await_committed(&ends(&client).await).await;
+    let mut earlier_ends = ends(&client).await;
     transactions.await_progress();
     let connect = Connect::of_cluster(&testbed.cluster);
     let mut connectors = block_in_place(|| Connectors::start(connect, files));
@@ -119,6 +124,9 @@ async fn no_fault_loses_an_acknowledged_record_and_the_cluster_recovers() {
         member_fault.inspect(|fault| fault.begin(&mut groups));
         worker_fault.inspect(|fault| fault.begin(&mut transactions));
         connectors.begin_round(&mut rng);
+        if rng.one_in(2) {
+            Fault::random_of_queue(&mut rng).inject(&mut testbed).await;
+        }
         fault.inject(&mut testbed).await;
         let over = Instant::now();
         writers.await_all(RECORDS_BETWEEN).await;
@@ -134,6 +142,9 @@ async fn no_fault_loses_an_acknowledged_record_and_the_cluster_recovers() {
         }
         let ends = ends(&client).await;
         groups.await_committed(&ends).await;
+        // The queue catches up most slowly, so it may be a round behind.
+        queue.await_finished(&earlier_ends).await;
+        earlier_ends.clone_from(&ends);
         cold_reader.extend_to(ends);
         transactions.await_progress();
         connectors.await_progress();
@@ -156,6 +167,7 @@ async fn no_fault_loses_an_acknowledged_record_and_the_cluster_recovers() {
     let read = read_and_check(&testbed, &sent, &seen).await;
     cold_reader.stop_and_check(&read).await;
     groups.stop_and_check(&read).await;
+    queue.stop_and_check(&testbed.cluster, &read).await;
     transactions.stop_and_check(&testbed.cluster).await;
     block_in_place(|| connectors.stop_and_check());
     if let Some(bucket) = &testbed.bucket {
