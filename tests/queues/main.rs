@@ -5,6 +5,7 @@ mod balance;
 mod delivery;
 mod failures;
 mod groups;
+mod like_kafka;
 mod member;
 mod security;
 mod simulator;

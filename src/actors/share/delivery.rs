@@ -101,13 +101,12 @@ impl Delivery {
             to,
         }: Acknowledge,
     ) {
+        let now = Now::read();
+        self.configure(now);
         let only_renews = acknowledgements
             .iter()
             .all(|it| it.1 == AcknowledgeType::Renew);
-        match self
-            .core
-            .acknowledge(Now::read(), &holder, &acknowledgements)
-        {
+        match self.core.acknowledge(now, &holder, &acknowledgements) {
             // Even without changes, since it may repeat those of the write in flight.
             Ok(()) if !only_renews => self.confirmations.push(to),
             outcome => _ = to.send(outcome),

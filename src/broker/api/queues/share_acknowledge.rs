@@ -36,7 +36,8 @@ async fn acknowledge(
     if request.share_session_epoch == OPEN_EPOCH {
         return Err(ErrorCode::InvalidShareSessionEpoch.into());
     }
-    let checked = check(coordinators, session, &request.topics, request.is_renew_ack);
+    let mut checked = check(coordinators, session, &request.topics, request.is_renew_ack);
+    checked.retain(|_, it| !it.as_ref().is_ok_and(Vec::is_empty));
     let sent = session
         .share_sessions
         .advance(&member, request.share_session_epoch, |it| {
