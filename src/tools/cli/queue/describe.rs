@@ -21,7 +21,7 @@ pub struct List {
 
 /// Show a share group's members, and its unfinished, locked and delayed records
 ///
-/// LOCKED and DELAYED are parts of UNFINISHED, and count only what members have reached so far. Dead letters
+/// LOCKED and DELAYED are parts of UNFINISHED, and have a dash where they are unknown. Dead letters
 /// are counted from the group's last redrive on.
 #[derive(Debug, clap::Args)]
 pub struct Args {

@@ -75,8 +75,9 @@ fn backlog(partitions: &[QueuePartition]) -> Option<QueueBacklog> {
     let locked: i64 = partitions.iter().filter_map(|it| it.locked).sum();
     let delayed = partitions
         .iter()
-        .filter_map(|it| it.delayed)
-        .reduce(|a, b| a + b);
+        .filter(|it| it.start.is_some() && it.lag != Some(0))
+        .map(|it| it.delayed)
+        .sum::<Option<i64>>();
     // The leaders may not have noticed the latest acknowledgements, or a reset.
     let all = unfinished(partitions)?;
     let locked = locked.min(all);
