@@ -25,6 +25,7 @@ const DIFFERENCE: &str = " | Klamm: ";
 const KAFKA_PAUSE: Duration = Duration::from_millis(100);
 
 const START_KAFKA: &str = r##"
+kafka_pom=benches/pom.xml
 . tests/kafka/apache.sh
 bring_kafka && format_kafka "$1" 1 "1@$2" "$3" 1 || exit
 cat >>"$1/server.properties" <<END
