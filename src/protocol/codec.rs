@@ -162,6 +162,9 @@ pub fn decode_request(frame: &Bytes) -> Result<(RequestHeader, Request), Request
     }
     let payload = match api {
         ApiKey::Produce
+        | ApiKey::PushTelemetry
+        | ApiKey::RenewDelegationToken
+        | ApiKey::ExpireDelegationToken
         | ApiKey::JoinGroup
         | ApiKey::SyncGroup
         | ApiKey::SaslAuthenticate
@@ -193,6 +196,7 @@ pub fn decode_response<A: Api>(frame: &Bytes) -> Result<(i32, Answer<A::Response
     let payload = match A::KEY {
         ApiKey::Fetch
         | ApiKey::ShareFetch
+        | ApiKey::CreateDelegationToken
         | ApiKey::JoinGroup
         | ApiKey::SyncGroup
         | ApiKey::DescribeGroups

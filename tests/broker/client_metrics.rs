@@ -79,6 +79,10 @@ fn a_client_gets_the_subscriptions_that_match_it_also_after_a_restart() {
     ] {
         assert_eq!(set(&mut wire, subscription, name, value), ErrorCode::None);
     }
+    assert_eq!(
+        set(&mut wire, "all", "metrics", "a.*"),
+        ErrorCode::InvalidConfig
+    );
     for pattern in [
         "client_id=(",
         "colour=red",

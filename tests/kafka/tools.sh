@@ -159,9 +159,9 @@ tools_and_kcat() {
 }
 
 metrics_and_streams() {
+    check_metrics
     [ -n "$java_reason" ] || with_newest_kafka check_streams_groups
     check_client_metrics
-    check_metrics
 }
 
 libraries_and_cluster() {

@@ -110,12 +110,26 @@ fn alter_one(
     for (name, value) in &set {
         check_one(name, value, find_key, limits)?;
     }
-    Subscription::parse(&configs)?;
+    let subscription = Subscription::parse(&configs)?;
+    subscription
+        .requested
+        .prefixes
+        .iter()
+        .try_for_each(|it| check_prefix(it))?;
     Ok(vec![MetadataCommand::SetMetricsSubscription {
         name: name.clone(),
         set,
         removed,
     }])
+}
+
+/// A pattern, or a name as `/metrics` writes it, would silently match nothing.
+fn check_prefix(prefix: &str) -> Result<(), Refusal> {
+    if prefix == ALL_METRICS || !(prefix.contains('*') || prefix.starts_with("kafka_client")) {
+        return Ok(());
+    }
+    let message = format!("No metric's name begins with {prefix}. Give a prefix such as org.apache.kafka.producer, or * alone.");
+    Err(Refusal::new(ErrorCode::InvalidConfig, message))
 }
 
 fn find_key(name: &str) -> Result<&'static ConfigKey, Refusal> {
@@ -194,7 +208,7 @@ impl Subscription {
             let Some((at, pattern)) = selected.filter(|(at, _)| patterns[*at].is_none()) else {
                 let names = SELECTORS.join(", ");
                 return Err(illegal(format!(
-                    "Write NAME=REGEX, with each of these names at most once: {names}."
+                    "Commas separate items of the form NAME=REGEX, with each of these names at most once: {names}."
                 )));
             };
             patterns[at] = Some(

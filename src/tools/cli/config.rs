@@ -21,7 +21,7 @@ pub enum Command {
     /// Show the settings of brokers or of a group that can be changed at run time
     #[command(visible_aliases = ["get", "ls"], aliases = ["list", "describe"])]
     Show(show::Args),
-    /// Change settings of all brokers, of one, or of a group
+    /// Change settings of all brokers, of one, of a group, or of a subscription to client metrics
     ///
     /// They take effect without a restart, last, and override the config files. The defaults of topics also apply to
     /// existing topics that have no value of their own.
@@ -42,7 +42,7 @@ struct Owner {
     #[arg(short, long, conflicts_with = "broker")]
     group: Option<String>,
     /// This subscription to the metrics of clients instead of the brokers
-    #[arg(long, value_name = "NAME", conflicts_with_all = ["broker", "group"])]
+    #[arg(long, value_name = "SUBSCRIPTION", conflicts_with_all = ["broker", "group"])]
     client_metrics: Option<String>,
 }
 

@@ -57,7 +57,8 @@ pub(super) fn assign(
     for (role, by_process) in [(Role::Active, active), (Role::Standby, standby)] {
         for (index, tasks) in by_process.into_iter().enumerate() {
             let by_thread = distribute(tasks, &vec![1; threads[index]], &holders, |it| {
-                (it.process == index).then_some(it.thread)
+                // All threads of a process can use the state on its disk.
+                (it.process == index && it.affinity <= Affinity::Standby).then_some(it.thread)
             });
             for (id, tasks) in processes[index].threads.iter().zip(by_thread) {
                 let target = assignment.entry(MemberId::clone(id)).or_default();

@@ -118,7 +118,7 @@ fn stay(
     );
     statuses.extend(member_statuses(&member, &plan));
 
-    let mut common = match transient.awaits_report(draft.state(), &request.common) {
+    let mut common = match transient.must_report_first(draft.state(), &request.common) {
         true => answer(draft, moment, &request.common, false),
         false => step(draft, moment, &request.common),
     };

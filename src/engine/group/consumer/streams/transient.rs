@@ -124,7 +124,7 @@ impl Transient {
 
     /// Notes the member's tasks, and returns whether it is to lose one that it hasn't reported yet. That has to wait: members
     /// only report changes, so its revocation might never be confirmed, or seem confirmed while it is still starting.
-    pub(super) fn awaits_report(
+    pub(super) fn must_report_first(
         &mut self,
         state: &ConsumerState,
         request: &ConsumerHeartbeatRequest,

@@ -78,3 +78,21 @@ fn after_a_restart_tasks_go_where_their_newest_state_is() {
         assert!(world.placed(Active).contains(&(task, newest)));
     }
 }
+
+#[test]
+fn the_threads_of_a_restarted_instance_share_its_stateful_tasks() {
+    let (mut world, stateful) = (World::new(4), "1".parse().unwrap());
+    world
+        .start(0)
+        .stored
+        .extend((0..4).map(|number| ((stateful, number), 9)));
+    add(&mut world, &[1]);
+    assert_eq!(
+        world
+            .placed(Active)
+            .iter()
+            .filter(|(task, thread)| task.0 == stateful && *thread == 1)
+            .count(),
+        2
+    );
+}
