@@ -210,12 +210,18 @@ fn an_overloaded_partition_refuses_requests_at_once_instead_of_queueing_them() {
     let request = produce_request(PLAN.topic, 0, ACKS_ALL, batch(&["value"]));
     let depth = |wire: &mut Wire| wire.actor("partition_leader", "orders-0").mailbox_depth as usize;
     wire.inject("partition_leader", "orders-0", "stall", LONG_STALL_MS);
-    for wire in &mut queued {
-        wire.send::<produce::Api>(&request).unwrap();
+    // The broker's own messages may take places too, so each round fills only half of those that are left.
+    let mut sent = 0;
+    while let before @ ..MAILBOX_CAPACITY = depth(&mut wire) {
+        let count = (MAILBOX_CAPACITY - before).div_ceil(2);
+        for wire in &mut queued[sent..][..count] {
+            wire.send::<produce::Api>(&request).unwrap();
+        }
+        sent += count;
+        eventually("the requests are in the mailbox", || {
+            depth(&mut wire) >= before + count
+        });
     }
-    eventually("the mailbox is full", || {
-        depth(&mut wire) == MAILBOX_CAPACITY
-    });
 
     let code = |wire: &mut Wire| {
         only_result(wire.receive::<produce::Api>().unwrap().1.unwrap()).error_code
@@ -223,8 +229,10 @@ fn an_overloaded_partition_refuses_requests_at_once_instead_of_queueing_them() {
     wire.send::<produce::Api>(&request).unwrap();
     assert_eq!(code(&mut wire), ErrorCode::NotEnoughReplicas);
     assert_eq!(depth(&mut wire), MAILBOX_CAPACITY);
-    assert!(queued.iter_mut().all(|wire| code(wire).is_ok()));
-    assert_eq!(wire.read_all(PLAN.topic, 0).len(), MAILBOX_CAPACITY);
+    for wire in &mut queued[..sent] {
+        assert_eq!(code(wire), ErrorCode::None);
+    }
+    assert_eq!(wire.read_all(PLAN.topic, 0).len(), sent);
 }
 
 #[test]
