@@ -66,7 +66,7 @@ check_kafkas_tools() {
     java_check VerifiableConsumer 'in a group: is assigned all partitions, consumes and commits' verifiable_consumer
     java_check ConsoleConsumer 'in a group in the consumer protocol (KIP-848): reads all records, commits, and continues at the committed offsets' console_consumers
     java_check ConsumerGroupCommand 'describes a running group in the consumer protocol: members, assignments, state' describe_consumers
-    java_check BrokerApiVersionsCommand 'shows the APIs of docs/reference/kafka.md, with a usable version of each' api_versions
+    with_newest_kafka java_check BrokerApiVersionsCommand 'shows the APIs of docs/reference/kafka.md, with a usable version of each' api_versions
     java_check LogDirsCommand "shows the size of each partition" log_dirs
     java_check ReassignPartitionsCommand "accepts the broker's log directory in a plan, and reports an error for another one" replica_log_dirs
     with_newest_kafka java_check FeatureCommand 'describes the features, with transaction.version 2, accepts their present levels, and reports errors for others' features
