@@ -70,17 +70,11 @@ latencies() {
 }
 
 failover() {
-    local number label
     load create failover $nodes
     for _ in $(seq "$kills"); do
         load await-in-sync
         load kill-coordinator failover "${brokers[@]}"
-        label="kill -9 of the coordinator's node until the next commit"
-        [ "$(value is_controller <<<"$measured")" = false ] || label="$label, if it is the active controller too"
-        row "$label, ms" "$(value commit_ms <<<"$measured")"
-        number=$(value node <<<"$measured")
-        wait "${brokers[number - 1]}" 2>/dev/null || true
-        start_node
+        finish_kill "kill -9 of the coordinator's node until the next commit" commit_ms
     done
 }
 

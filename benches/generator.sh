@@ -37,3 +37,13 @@ rows() {
     row "$1: p50, ms" "$(value "$2_p50" <<<"$measured")"
     row "$1: p99, ms" "$(value "$2_p99" <<<"$measured")"
 }
+
+# finish_kill LABEL NAME: records one of the generator's times after it has killed a node, and starts that node again.
+finish_kill() {
+    local label=$1 number
+    [ "$(value is_controller <<<"$measured")" = false ] || label="$label, if it is the active controller too"
+    row "$label, ms" "$(value "$2" <<<"$measured")"
+    number=$(value node <<<"$measured")
+    wait "${brokers[number - 1]}" 2>/dev/null || true
+    start_node
+}

@@ -62,18 +62,12 @@ loads() {
 }
 
 failover() {
-    local label
     for _ in $(seq "$kills"); do
         load join 1 1 single
         load fill 10000 100
         load await-in-sync
         load kill-leader "${brokers[@]}"
-        label='three nodes, kill -9 of the leader until deliveries resume'
-        [ "$(value is_controller <<<"$measured")" = false ] || label="$label, if it is the active controller too"
-        row "$label, ms" "$(value pause_ms <<<"$measured")"
-        number=$(value node <<<"$measured")
-        wait "${brokers[number - 1]}" 2>/dev/null || true
-        start_node
+        finish_kill 'three nodes, kill -9 of the leader until deliveries resume' pause_ms
         load leave
         load await-in-sync
     done

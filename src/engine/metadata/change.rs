@@ -251,6 +251,21 @@ impl Intent {
 /// The outcome for one part of a change: the commands that carry it out, or a refusal.
 pub type Decided = Result<Vec<MetadataCommand>, Refusal>;
 
+/// Decides each part on the image that the earlier ones leave, so that they count towards its limits.
+pub(super) fn decide_in_turn<P>(
+    image: &MetadataImage,
+    parts: &[P],
+    decide: impl Fn(&MetadataImage, &P) -> Decided,
+) -> Vec<Decided> {
+    let mut image = image.clone();
+    let decided = parts.iter().map(|part| {
+        let commands = decide(&image, part)?;
+        commands.iter().for_each(|command| image.replay(command));
+        Ok(commands)
+    });
+    decided.collect()
+}
+
 /// The controller's settings for changes.
 #[derive(Clone, Debug)]
 pub struct ChangeSettings {

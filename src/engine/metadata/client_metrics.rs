@@ -7,7 +7,7 @@ use regex::Regex;
 use serde::{Deserialize, Serialize};
 
 use super::alter_configs::{altered, difference, ConfigChange, Configs};
-use super::change::Decided;
+use super::change::{decide_in_turn, Decided};
 use super::image::ConfigsByName;
 use super::topic_config::check_one;
 use super::valid_value::{list_items, ConfigKind, Valid};
@@ -17,7 +17,7 @@ use super::{
 };
 use klamm_model::{ErrorCode, Refusal};
 
-/// Every request of a client is compared with all of them.
+/// Every telemetry request is compared with all of them.
 const SUBSCRIPTIONS_MAX: usize = 100;
 const NAME_BYTES_MAX: usize = 255;
 /// Clients learn of changes only this often. And librdkafka overflows at intervals of 36 minutes.
@@ -77,14 +77,9 @@ pub(super) fn alter_subscriptions(
     all: &[SubscriptionChanges],
     limits: &MetadataLimits,
 ) -> Vec<Decided> {
-    // Each counts towards the limit for the next.
-    let mut image = image.clone();
-    let alter = |changes| {
-        let commands = alter_one(&image, changes, limits)?;
-        commands.iter().for_each(|command| image.replay(command));
-        Ok(commands)
-    };
-    all.iter().map(alter).collect()
+    decide_in_turn(image, all, |image, changes| {
+        alter_one(image, changes, limits)
+    })
 }
 
 fn alter_one(
@@ -169,7 +164,7 @@ impl MetadataImage {
 /// What a client shall send.
 #[derive(Clone, Debug, Hash, PartialEq, Eq)]
 pub struct RequestedMetrics {
-    /// Of the metrics' names, or only `*`.
+    /// The beginnings of the metrics' names, or only `*`.
     pub prefixes: BTreeSet<String>,
     /// The time between two pushes.
     pub interval_ms: i32,

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use serde::{Deserialize, Serialize};
 
 use super::alter_configs::{altered, difference, ConfigChange, Configs};
-use super::change::Decided;
+use super::change::{decide_in_turn, Decided};
 use super::share_catalogue as share;
 use super::streams_config as streams;
 use super::topic_config::check_one;
@@ -96,14 +96,9 @@ pub fn alter_group_configs(
     defaults: &BrokerDefaults,
     limits: &MetadataLimits,
 ) -> Vec<Decided> {
-    // Each group counts towards the limit for the next.
-    let mut image = image.clone();
-    let alter = |changes| {
-        let commands = alter_one(&image, changes, defaults, limits)?;
-        commands.iter().for_each(|command| image.replay(command));
-        Ok(commands)
-    };
-    groups.iter().map(alter).collect()
+    decide_in_turn(image, groups, |image, changes| {
+        alter_one(image, changes, defaults, limits)
+    })
 }
 
 fn alter_one(

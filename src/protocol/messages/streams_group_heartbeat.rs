@@ -79,11 +79,11 @@ pub struct Subtopology {
 /// Inputs that need the same number of partitions, as indexes of the subtopology's lists.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Kafka)]
 pub struct CopartitionGroup {
-    /// Of the users' topics.
+    /// The indexes of the users' topics.
     pub source_topics: Vec<i16>,
     /// Empty.
     pub source_topic_regex: Vec<i16>,
-    /// Of the internal topics.
+    /// The indexes of the internal topics.
     pub repartition_source_topics: Vec<i16>,
 }
 
@@ -193,9 +193,9 @@ pub struct Status {
 pub struct EndpointToPartitions {
     /// Where it answers queries.
     pub user_endpoint: Endpoint,
-    /// Of its active tasks.
+    /// The partitions of its active tasks.
     pub active_partitions: Vec<TopicPartition>,
-    /// Of its standby tasks.
+    /// The partitions of its standby tasks.
     pub standby_partitions: Vec<TopicPartition>,
 }
 

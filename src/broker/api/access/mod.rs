@@ -6,6 +6,7 @@ pub mod alter_user_scram_credentials;
 pub mod authorized_operations;
 pub mod create_acls;
 pub mod create_token;
+pub mod delegation_tokens;
 pub mod delete_acls;
 pub mod describe_acls;
 pub mod describe_roles;
@@ -23,4 +24,3 @@ fn check_acls_enabled(security: &Security) -> Result<(), Refusal> {
     let is_on = security.authorizer.is_on();
     is_on.then_some(()).ok_or_else(disabled)
 }
-pub mod delegation_tokens;

@@ -63,20 +63,29 @@ async fn describe(
     group_id: &str,
     ask: group::Request,
 ) -> Result<DescribedGroup, Refusal> {
-    session.require(Operation::Describe, Resource::group(group_id))?;
-
-    let answer = coordinators.groups.ask(group_id, ask).await?;
-    let Answer::ConsumersDescribed(described) = answer else {
-        return Err(ErrorCode::UnknownServerError.into());
-    };
+    let described = ask_coordinator(coordinators, session, group_id, ask).await?;
     let image = coordinators.cluster.image();
-    let described = group(group_id.to_owned(), described?, &image);
+    let described = group(group_id.to_owned(), described, &image);
     if session.guard.checks_acls() {
         for topic in assigned_topics(&described) {
             session.guard.require_unnamed(Operation::Describe, topic)?;
         }
     }
     Ok(described)
+}
+
+/// The coordinator's description of a group, if the caller may have it.
+pub(super) async fn ask_coordinator(
+    coordinators: &Coordinators,
+    session: &Session,
+    group_id: &str,
+    request: group::Request,
+) -> Result<DescribedConsumerGroup, Refusal> {
+    session.require(Operation::Describe, Resource::group(group_id))?;
+    match coordinators.groups.ask(group_id, request).await? {
+        Answer::ConsumersDescribed(described) => Ok(described?),
+        _ => Err(ErrorCode::UnknownServerError.into()),
+    }
 }
 
 /// The topics of which a member has partitions, or will get some.

@@ -3,13 +3,14 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
+use super::consumer_group_describe::ask_coordinator;
 use super::describe_groups::explained;
 use super::streams_fields::{write_endpoint, write_offsets, write_pairs, write_tasks};
 use crate::access::authorized_operations;
 use crate::{Coordinators, Session};
 use klamm_engine::group::streams::{DescribedStreams, InternalTopic, Role};
-use klamm_engine::group::{self, Answer, DescribedConsumer, Partitions};
-use klamm_model::{ErrorCode, Operation, Refusal, Resource};
+use klamm_engine::group::{self, DescribedConsumer, Partitions};
+use klamm_model::{Operation, Refusal};
 use klamm_protocol::streams_group_describe::{
     Assignment, DescribedGroup, Member, Request, Response, Subtopology, Topology,
 };
@@ -48,12 +49,8 @@ async fn describe(
     session: &Session,
     id: &str,
 ) -> Result<DescribedGroup, Refusal> {
-    session.require(Operation::Describe, Resource::group(id))?;
     let request = group::Request::DescribeStreams(id.into(), coordinators.cluster.image());
-    let Answer::ConsumersDescribed(described) = coordinators.groups.ask(id, request).await? else {
-        return Err(ErrorCode::UnknownServerError.into());
-    };
-    let described = described?;
+    let described = ask_coordinator(coordinators, session, id, request).await?;
     let mut streams = described.streams.unwrap_or_default();
     for topic in streams.topology.topics() {
         session.guard.require_unnamed(Operation::Describe, topic)?;

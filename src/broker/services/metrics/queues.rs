@@ -76,7 +76,7 @@ pub fn lags(queues: &Queues, image: &MetadataImage, detail: Detail) -> Vec<Serie
     }
 }
 
-/// Of the partitions that this node leads.
+/// The failed and lost records in the partitions that this node leads.
 pub fn counters(counts: Counts) -> [Series; 2] {
     let counter = |name, help, value: i64| {
         let mut series = Series::counter(name, help);

@@ -44,7 +44,7 @@ pub struct GroupSummary {
     name: String,
     /// As Kafka names it, such as `Stable` or `Empty`.
     state: String,
-    /// `classic`, `consumer`, or `share` for a queue.
+    /// `classic`, `consumer`, `streams`, or `share` for a queue.
     protocol: String,
     coordinator: i32,
     /// Those in which it has offsets.

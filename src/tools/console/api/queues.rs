@@ -32,7 +32,7 @@ struct QueueBacklog {
     waiting: Int64,
     /// Those that members hold.
     locked: Int64,
-    /// Those that wait for their time or their key, as far as members have reached. Null unless members have fetched lately.
+    /// Those that wait for their time or their key. Null if a leader doesn't know their number.
     delayed: Option<Int64>,
 }
 

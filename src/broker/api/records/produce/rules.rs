@@ -8,7 +8,8 @@ use klamm_actors::partition::AppendRefusal;
 use klamm_engine::metadata::{self, TimestampType, TopicConfig};
 use klamm_model::{Refusal, SchemaRules, Timestamp};
 use klamm_record::{
-    self as record, Batch, Checked, Codec, Compression, KeyRule, Limits, RecordError, TimestampRule,
+    self as record, Batch, BatchRecords, Checked, Codec, Compression, KeyRule, Limits, RecordError,
+    TimestampRule,
 };
 
 /// The maximum size of a batch's decompressed records, as a multiple of its topic's limit for batches. It limits the
@@ -54,16 +55,16 @@ impl BatchRules {
     pub fn check_at_once(&self, batch: Checked, validator: &dyn SchemaValidator) -> Stage {
         let is_accepted = |batch: &Batch| {
             let codec = batch.header().attributes.codec();
-            let has_schemas = |(topic, rules): &(Arc<str>, SchemaRules)| {
-                let accepts = |records| validator.accepts_at_once(topic, *rules, &records);
-                codec == Ok(Codec::None)
-                    && batch.records(self.limits.held_bytes_max).is_ok_and(accepts)
+            let are_valid = |records| {
+                let has_schemas = |(topic, rules): &(Arc<str>, SchemaRules)| {
+                    validator.accepts_at_once(topic, *rules, &records)
+                };
+                self.schemas.as_ref().is_none_or(has_schemas) && self.check_delays(&records).is_ok()
             };
+            let records = || batch.records(self.limits.held_bytes_max);
             self.compression.is_none_or(|to| codec == Ok(to.codec))
-                && self.schemas.as_ref().is_none_or(has_schemas)
-                && (self.decompressed_record_bytes_max.is_none() || codec == Ok(Codec::None))
-                && (self.delay_ms_max.is_none()
-                    || (codec == Ok(Codec::None) && self.check_delays(batch).is_ok()))
+                && (!self.reads_records()
+                    || (codec == Ok(Codec::None) && records().is_ok_and(are_valid)))
         };
         match batch {
             Checked::Valid(batch) if is_accepted(&batch) => Stage::Accepted(batch),
@@ -71,12 +72,19 @@ impl BatchRules {
         }
     }
 
-    fn check_decompressed_sizes(&self, batch: &Batch) -> Result<(), RecordError> {
-        let is_compressed = batch.header().attributes.codec() != Ok(Codec::None);
+    /// Whether any rule needs the decompressed records.
+    fn reads_records(&self) -> bool {
+        self.schemas.is_some()
+            || self.delay_ms_max.is_some()
+            || self.decompressed_record_bytes_max.is_some()
+    }
+
+    fn check_decompressed_sizes(&self, records: &BatchRecords) -> Result<(), RecordError> {
+        let is_compressed = records.header().attributes.codec() != Ok(Codec::None);
         let Some(max) = self.decompressed_record_bytes_max.filter(|_| is_compressed) else {
             return Ok(());
         };
-        match batch.records(self.limits.held_bytes_max)?.largest_size() {
+        match records.largest_size() {
             size if size > max => Err(RecordError::Invalid(format!(
                 "a record has {size} bytes, but max.decompressed.message.bytes is {max}"
             ))),
@@ -84,16 +92,12 @@ impl BatchRules {
         }
     }
 
-    fn check_delays(&self, batch: &Batch) -> Result<(), RecordError> {
+    fn check_delays(&self, records: &BatchRecords) -> Result<(), RecordError> {
         let Some(max_ms) = self.delay_ms_max else {
             return Ok(());
         };
         let now = Timestamp::now();
-        for (index, record) in batch
-            .records(self.limits.held_bytes_max)?
-            .iter()
-            .enumerate()
-        {
+        for (index, record) in records.iter().enumerate() {
             record?
                 .due(now, max_ms)
                 .map_err(|reason| RecordError::Invalid(format!("record {index}: {reason}")))?;
@@ -111,11 +115,14 @@ impl BatchRules {
             Checked::Valid(batch) => batch,
             Checked::Unread(unread) => unread.check()?,
         };
-        self.check_decompressed_sizes(&batch)?;
-        self.check_delays(&batch)?;
-        if let Some((topic, rules)) = &self.schemas {
+        if self.reads_records() {
             let records = batch.records(self.limits.held_bytes_max)?;
-            match validator.validate(topic, *rules, &records) {
+            self.check_decompressed_sizes(&records)?;
+            self.check_delays(&records)?;
+            let schemas = self.schemas.as_ref();
+            match schemas.map_or(Ok(()), |(topic, rules)| {
+                validator.validate(topic, *rules, &records)
+            }) {
                 Ok(()) => {}
                 Err(invalid) if invalid.has_unknown_schema => {
                     return Ok(Stage::UnknownSchema(batch, refusal(&invalid.error)));

@@ -23,9 +23,9 @@ pub struct Endpoint {
 pub struct ServedPartitions {
     /// Where it answers queries.
     pub endpoint: Endpoint,
-    /// Of its active tasks.
+    /// The partitions of its active tasks.
     pub active: TopicPartitions,
-    /// Of its standby tasks.
+    /// The partitions of its standby tasks.
     pub standby: TopicPartitions,
 }
 

@@ -117,6 +117,6 @@ pub struct DescribedStreams {
     pub topology: Arc<Topology>,
     /// `None` if the topics don't fit the topology.
     pub layout: Option<Layout>,
-    /// Of the members that have reported it to this coordinator.
+    /// The progress of the members that have reported it to this coordinator.
     pub progress: BTreeMap<MemberId, Progress>,
 }
