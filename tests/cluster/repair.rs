@@ -230,13 +230,16 @@ async fn a_log_is_kept_while_the_others_have_damage_that_nobody_has_noticed() {
         .node(restarted)
         .wait_for_log("it is kept as it is");
     orders.await_metric(restarted, "klamm_damaged_logs 1");
-    assert!(fails(&orders.cluster, &["cluster", "status", "--check"])
-        .contains("1 partition with damaged"));
-    let overview = orders.get(second, "/api/v1/cluster");
-    assert!(
-        overview.contains("Node 1 has damage in 1 partition."),
-        "{overview}"
-    );
+    // The node can find its damage before the others know that it is back.
+    eventually("the status names the damage", || {
+        fails(&orders.cluster, &["cluster", "status", "--check"])
+            .contains("1 partition with damaged")
+    });
+    eventually("the console names it", || {
+        orders
+            .get(second, "/api/v1/cluster")
+            .contains("Node 1 has damage in 1 partition.")
+    });
 
     // An operator restores it on one node.
     let record = orders.log[orders.position(50)..orders.position(51)].to_vec();
