@@ -49,6 +49,11 @@ async fn a_share_group_continues_at_the_target_with_its_configs() {
         .close()
         .await;
     mirror.expect(&["status"], 0, "group new: the source has no start offset");
+    mirror.expect(&CHECK, 3, "group new: could skip records");
+    run(
+        &pair.source,
+        "config set --group new share.auto.offset.reset=earliest",
+    );
 
     mirror.cut_over();
     let configs = run(&pair.target, "config show --group jobs");
@@ -75,4 +80,28 @@ fn a_group_of_the_same_name_at_the_target_is_never_overwritten() {
     mirror.expect(&CHECK, 3, "has its own offsets at the target, and is ahead");
     mirror.with(&["--keep-offsets", "jobs"]).cut_over();
     assert_eq!(run(&pair.target, "queue work jobs -n 1 -- cat"), "d");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_group_that_has_had_no_record_yet_gets_the_first_one_after_the_cut_over() {
+    let pair = Pair::start();
+    wire(&pair.source).create_topic("jobs", 1, &[]);
+    let (source, target) = pair.clients().await;
+    source
+        .queue_consumer("jobs", &["jobs"])
+        .await
+        .unwrap()
+        .close()
+        .await;
+    pair.mirror("jobs").cut_over();
+    wire(&pair.target).append("jobs", &["first"]);
+    let mut member = target.queue_consumer("jobs", &["jobs"]).await.unwrap();
+    assert_eq!(
+        member
+            .receive(1, klamm_harness::WAIT_MAX)
+            .await
+            .unwrap()
+            .len(),
+        1
+    );
 }

@@ -195,6 +195,12 @@ fn group_blocker(
             group.difference()
         );
         (BlockerKind::GroupOffsets, text)
+    } else if group.queue.as_ref().is_some_and(|it| it.unstarted > 0)
+        && !kept_groups.has(&group.name)
+    {
+        let text = "could skip records, since some of its partitions have no start offset. \
+                    Reset it at the source, set its share.auto.offset.reset to earliest, or name it in --keep-offsets";
+        (BlockerKind::GroupOffsets, text.to_owned())
     } else if group.has_offsets_to_copy && group.has_moved {
         let text = "lacks offsets at the target, which can't be copied while it has members there";
         (BlockerKind::GroupOffsets, text.to_owned())

@@ -16,6 +16,8 @@ use super::{Committed, Ends, Group, Offsets};
 use crate::cluster::Cluster;
 use crate::{Error, GroupReport, Member, Report};
 
+const OFFSET_RESET: &str = "share.auto.offset.reset";
+
 type Configs = BTreeMap<String, String>;
 
 /// What the cut-over sets for a share group at the target.
@@ -25,8 +27,9 @@ pub struct QueueCopy {
     configs: Configs,
     /// It isn't among the configs, since the target refuses it while that topic is a mirror.
     dead_letter_topic: Option<String>,
-    /// The number of partitions without a start offset. Kafka stores none before the first acknowledgement.
-    pub(super) unstarted: usize,
+    /// The number of partitions where the group could skip records, since neither cluster has a start offset. Kafka stores
+    /// none before the first acknowledgement.
+    pub(crate) unstarted: usize,
 }
 
 /// `None` unless the source's share group concerns the mirror topics. `ends` are the source's, read before this call.
@@ -59,19 +62,37 @@ pub(super) async fn observe(
     for drained in queue.partitions.iter_mut().filter(|it| it.lag == Some(0)) {
         drained.start = drained.start.map(|it| it.max(ends[&key(drained)]));
     }
+    // Otherwise `latest` would skip what is written between the cut-over and the first fetch.
+    for empty in queue
+        .partitions
+        .iter_mut()
+        .filter(|it| ends[&key(it)] == Offset::ZERO)
+    {
+        empty.start = Some(Offset::ZERO);
+    }
     let source_offsets = starts(&queue);
     // An equal start is set again, since a trial run may have finished records above it.
     let copied = source_offsets
         .iter()
         .filter(|(key, start)| !has_moved && own.get(*key).is_none_or(|it| it == *start));
-    let mut configs = missing_configs([source, target], name).await?;
+    let (mut configs, own_configs) = (
+        configs_of(source, name).await?,
+        configs_of(target, name).await?,
+    );
+    configs.retain(|name, _| !own_configs.contains_key(name));
+    let reset = own_configs.get(OFFSET_RESET).or(configs.get(OFFSET_RESET));
+    let may_skip = reset.is_none_or(|it| it != "earliest");
+    let unstarted = queue
+        .partitions
+        .iter()
+        .filter(|it| may_skip && it.start.is_none() && !own.contains_key(&key(it)));
     let copy = QueueCopy {
         starts: copied
             .map(|(key, start)| ((key.0.to_string(), key.1), ends[key].min(*start)))
             .collect(),
         dead_letter_topic: configs.remove(DEAD_LETTER_TOPIC_CONFIG),
         configs,
-        unstarted: queue.partitions.len() - source_offsets.len(),
+        unstarted: unstarted.count(),
     };
     Ok(Some(Group {
         is_at_source: true,
@@ -123,15 +144,8 @@ fn as_committed(starts: &BTreeMap<TopicPartition, Offset>) -> Offsets {
         .collect()
 }
 
-/// Those that the group sets at the source, but not at the target.
-async fn missing_configs([source, target]: [&Cluster; 2], group: &str) -> Result<Configs, Error> {
-    let mut configs = own_configs(source, group).await?;
-    let at_target = own_configs(target, group).await?;
-    configs.retain(|name, _| !at_target.contains_key(name));
-    Ok(configs)
-}
-
-async fn own_configs(cluster: &Cluster, group: &str) -> Result<Configs, Error> {
+/// Those that the group sets itself.
+async fn configs_of(cluster: &Cluster, group: &str) -> Result<Configs, Error> {
     let scope = ConfigScope::Group(group.into());
     let all = cluster.client.admin().describe_configs_of(&scope).await;
     let all = all.map_err(|error| cluster.failed(error))?.into_iter();
