@@ -2,7 +2,8 @@
 //!
 //! If the link to a leader has just failed, its partitions are described without a leader. The broker itself is still
 //! listed for a moment: librdkafka would drop records that it has received from an unlisted broker, and fetch them
-//! again only after a second.
+//! again only after a second. Java's clients are the exception: their share consumer ignores a new leader for as long as the old
+//! one is listed.
 
 use std::collections::{BTreeSet, HashSet};
 use std::ops::Range;
@@ -20,6 +21,8 @@ use klamm_protocol::metadata::{
     MetadataRequestTopic, MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
     Request, Response,
 };
+
+const JAVA_CLIENT: &str = "apache-kafka-java";
 
 pub async fn answer(context: &ApiContext, mut request: Request, session: &Session) -> Response {
     if let Some(requested) = &mut request.topics {
@@ -71,7 +74,7 @@ pub async fn answer(context: &ApiContext, mut request: Request, session: &Sessio
             session,
             request.include_cluster_authorized_operations,
         ),
-        brokers: brokers(&image, &lost, session.listener.name),
+        brokers: brokers(&image, &lost, session),
         cluster_id: context.cluster.id.0.clone(),
         controller_id: context.cluster.controller.active_broker(),
         topics,
@@ -79,16 +82,18 @@ pub async fn answer(context: &ApiContext, mut request: Request, session: &Sessio
     }
 }
 
-/// The active brokers, and those that have just failed.
+/// The active brokers, and for most clients those that have just failed.
 fn brokers(
     image: &MetadataImage,
     lost: &BTreeSet<BrokerId>,
-    listener: &str,
+    session: &Session,
 ) -> Vec<MetadataResponseBroker> {
+    let lists_lost = &*session.client_software() != JAVA_CLIENT;
     let brokers = image.brokers();
-    let brokers = brokers.filter(|broker| !broker.is_fenced() || lost.contains(&broker.id));
+    let brokers =
+        brokers.filter(|broker| !broker.is_fenced() || (lists_lost && lost.contains(&broker.id)));
     let brokers = brokers.filter_map(|broker| {
-        let endpoint = broker.endpoint(listener)?;
+        let endpoint = broker.endpoint(session.listener.name)?;
         Some(MetadataResponseBroker {
             node_id: broker.id,
             host: endpoint.host.clone(),
