@@ -101,7 +101,9 @@ public class QueueLoad extends Generator {
     private static String drain(int durationMs) throws Exception {
         long start = System.nanoTime();
         workers.start(value -> {});
-        while (workers.delivered() < written && msSince(start) < durationMs) {
+        // The holder's client fetches one more record in the background, and holds that too.
+        int expected = holder == null ? written : written - 1;
+        while (workers.delivered() < expected && msSince(start) < durationMs) {
             Thread.sleep(1);
         }
         int records = workers.delivered();

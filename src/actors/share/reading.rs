@@ -21,6 +21,8 @@ use klamm_remote::RECORDS_BYTES_MAX;
 
 /// The size of a read for new records, unless the node has many share-partitions.
 const SCAN_BYTES_MAX: usize = 2 << 20;
+/// The same in a topic with delays, whose records rarely stay in the cache until they are due.
+const DELAYED_SCAN_BYTES_MAX: usize = 256 << 10;
 /// The size of a read for records that have waited.
 const REREAD_BYTES: usize = 32 << 10;
 const CHUNKS_MAX: usize = 4;
@@ -158,8 +160,12 @@ impl Place {
         rules: ScanRules,
         more: &Arc<Notify>,
     ) -> Result<Option<(Chunk, Vec<Scanned>)>, Refusal> {
+        let bytes_max = match rules.reads_delays {
+            true => self.scan_bytes().min(DELAYED_SCAN_BYTES_MAX),
+            false => self.scan_bytes(),
+        };
         let request = || Read {
-            bytes_max: self.scan_bytes(),
+            bytes_max,
             reader: Some(Reader::new(more)),
             ..self.request(offset, rules.isolation)
         };
