@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use klamm::client::{AcknowledgeType, Client, ConfigScope, QueueConsumer, QueueRecord};
 use klamm::model::queue::DEAD_LETTER_TOPIC_CONFIG;
-use klamm::model::{Offset, SHARE_STATE_TOPIC};
+use klamm::model::{Offset, Timestamp, SHARE_STATE_TOPIC};
 use klamm::protocol::incremental_alter_configs::AlterConfigOp;
 use klamm_harness::mixed_writers::TOPIC;
 use klamm_harness::{Cluster, WAIT_MAX};
@@ -33,6 +33,8 @@ const MEMBERS: usize = 4;
 const RECORDS_MAX: usize = 500;
 /// The longest fetch, and the pause after it, which leaves the processor to the other clients.
 const POLL: Duration = Duration::from_millis(100);
+/// Members that get older records don't pause.
+const CAUGHT_UP_MS: i64 = 5_000;
 
 pub struct Queue {
     client: Client,
@@ -94,9 +96,9 @@ impl Queue {
         let deliveries = Vec::from_iter(self.members.join_all().await.into_iter().flatten());
         cluster.await_in_sync(DEAD_LETTERS).await;
         let letters = cluster.read_all(&self.client, DEAD_LETTERS).await;
-        let late = history::check(records, &deliveries, &letters).unwrap();
+        history::check(records, &deliveries, &letters).unwrap();
         println!(
-            "queue: {} deliveries, {late} late and unconfirmed, {} dead letters",
+            "queue: {} deliveries, {} dead letters",
             deliveries.len(),
             letters.len()
         );
@@ -112,7 +114,12 @@ async fn work(mut consumer: QueueConsumer, stop: Arc<AtomicBool>) -> Vec<Deliver
             .receive(RECORDS_MAX, POLL)
             .await
             .unwrap_or_default();
-        sleep(POLL).await;
+        if jobs
+            .iter()
+            .all(|it| Timestamp::now() - it.timestamp < CAUGHT_UP_MS)
+        {
+            sleep(POLL).await;
+        }
         jobs.sort_by_key(|it| decide(it) as i8);
         for jobs in jobs.chunk_by(|a, b| decide(a) == decide(b)) {
             let kind = decide(&jobs[0]);

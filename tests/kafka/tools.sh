@@ -128,9 +128,9 @@ klamm=${KLAMM_BINARY:-$target/debug/klamm}
 } >"$work/lines"
 lines=$(wc -l <"$work/lines")
 
-# What the broker says of errors is an error that no tool has seen. Share groups are meant to warn of compacted offsets.
+# What the broker says of errors is an error that no tool has seen.
 no_error_in_the_log() {
-    ! grep -E ' (ERROR|WARN) ' "$work/server.log" | grep -vE '/compacted-[a-z]+-0: [0-9]+ unfinished offsets were deleted'
+    ! grep -E ' (ERROR|WARN) ' "$work/server.log"
 }
 
 # beside NAME COMMAND…: runs checks with a broker and a directory of their own.

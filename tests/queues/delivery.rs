@@ -6,6 +6,9 @@ use klamm_harness::eventually;
 
 use crate::*;
 
+const LOST: &str = "klamm_share_records_lost_total";
+const COMPACTED: &str = "klamm_share_offsets_compacted_total";
+
 #[test]
 fn members_share_a_batch_and_only_the_holder_can_acknowledge() {
     let queue = Queue::start(&[]);
@@ -123,13 +126,13 @@ fn deleted_records_are_skipped_and_reported() {
 }
 
 #[test]
-fn unfinished_records_that_compaction_removes_are_lost() {
+fn unfinished_records_that_compaction_removes_are_counted() {
     let queue = Queue::start_with(setup().with("log.cleaner_backoff_ms", 10), &[]);
     queue.run(
         "topic alter jobs -c cleanup.policy=compact -c segment.ms=1 -c min.cleanable.dirty.ratio=0",
     );
     let (mut member, mut wire) = (queue.join("a"), queue.broker.connect());
-    // When they are removed, offset 0 is locked, 1 is read, and 2 is unread.
+    // When they are removed, offset 0 is locked, 1 may be read, and 2 is unread.
     queue.write("a", &[]);
     queue.write("b", &[]);
     member.fetch(1);
@@ -144,9 +147,12 @@ fn unfinished_records_that_compaction_removes_are_lost() {
     });
     member.acknowledge(0..=0, Gap);
     // The leader may still have offset 1 in memory.
-    let lost = 3 - i64::from(member.fetch(1) == [(1..=1, 1)]);
+    let missed = 3 - i64::from(member.fetch(1) == [(1..=1, 1)]);
     member.fetch(1);
-    eventually("they are counted", || queue.lost() == lost);
+    eventually("they are counted", || {
+        let [lost, compacted] = [LOST, COMPACTED].map(|it| queue.counter(it));
+        lost > 0 && compacted > 0 && lost + compacted == missed
+    });
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -172,5 +178,5 @@ async fn only_committed_records_are_delivered_and_the_others_are_not_lost() {
     }
     assert_eq!(member.fetch(9), [(2..=2, 1)]);
     member.acknowledge(2..=2, Accept);
-    assert_eq!(queue.lost(), 0);
+    assert_eq!([LOST, COMPACTED].map(|it| queue.counter(it)), [0, 0]);
 }

@@ -6,6 +6,9 @@ use std::time::{Duration, Instant};
 use klamm::client::{ProducerConfig, ProducerRecord};
 use klamm::model::queue::AcknowledgeType::*;
 use klamm::model::BrokerId;
+use klamm::protocol::{api_versions, metadata};
+use klamm_harness::network::{Cut, Network};
+use klamm_harness::wire::{greeting, Wire};
 use klamm_harness::{eventually, Cluster, WAIT_MAX};
 
 use crate::*;
@@ -216,4 +219,66 @@ async fn after_unclean_elections_other_records_at_finished_offsets_are_delivered
     cluster.restart(&[a]);
     assert_eq!(write("later").await, 2);
     assert_eq!(work(), "of a");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_that_is_cut_off_delivers_nothing_that_its_successor_has_confirmed() {
+    let mut network = Network::default();
+    let mut cluster = Cluster::start_with(
+        3,
+        |from, to, address| network.add_link(from, to, address),
+        &[],
+    );
+    let (client, bootstrap) = (cluster.client().await, cluster.bootstrap());
+    cluster.await_all_active(&client).await;
+    // It is cut off together with its share coordinator, which knows of no successor either.
+    for topic in ["__consumer_offsets", "__share_group_state", TOPIC] {
+        run(
+            &bootstrap,
+            &format!("topic create {topic} --replicas 1,2,3"),
+        )
+        .unwrap();
+        cluster.await_in_sync(topic).await;
+    }
+    run(
+        &bootstrap,
+        "config set --group workers share.auto.offset.reset=earliest",
+    )
+    .unwrap();
+    client
+        .queue_consumer(GROUP, &[TOPIC])
+        .await
+        .unwrap()
+        .close()
+        .await;
+    let [mut at_deposed, mut at_successor] =
+        [1, 2].map(|id| Member::at(&cluster.node(BrokerId(id)).kafka));
+    at_deposed.wire.append(TOPIC, &["first", "second"]);
+    at_deposed.fetch(1);
+    at_deposed.acknowledge(0..=0, Accept);
+
+    network.isolate(BrokerId(1), Cut::Both);
+    assert_eq!(at_successor.fetch(1), [(1..=1, 1)]);
+    at_successor.acknowledge(1..=1, Accept);
+    assert!(at_deposed.gets_nothing());
+}
+
+/// Java's share consumer stays with its leader for as long as that is listed.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn java_is_no_longer_told_of_a_killed_broker_once_its_partitions_have_new_leaders() {
+    let mut cluster = Cluster::start_with(3, |_, _, address| address.into(), &[]);
+    cluster.await_all_active(&cluster.client().await).await;
+    run(&cluster.bootstrap(), "topic create jobs --replicas 1,2,3").unwrap();
+    cluster.await_in_sync(TOPIC).await;
+    let mut wire = Wire::kafka(cluster.node(BrokerId(2)).kafka.parse().unwrap()).unwrap();
+    wire.call::<api_versions::Api>(&api_versions::Request {
+        client_software_name: "apache-kafka-java".into(),
+        ..greeting()
+    });
+    cluster.node(BrokerId(1)).kill();
+    eventually("there is a new leader", || {
+        wire.topic(TOPIC).partitions[0].leader_id > BrokerId(1)
+    });
+    let listed = wire.call::<metadata::Api>(&Default::default()).brokers;
+    assert!(listed.iter().all(|it| it.node_id != BrokerId(1)));
 }

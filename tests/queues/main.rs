@@ -100,11 +100,9 @@ impl Queue {
         run(&self.broker.address.to_string(), line)
     }
 
-    fn lost(&self) -> i64 {
+    fn counter(&self, name: &str) -> i64 {
         let (_, metrics) = get(http_address(&self.broker), "/metrics");
-        let values = metrics
-            .lines()
-            .filter(|it| it.starts_with("klamm_share_records_lost_total"));
+        let values = metrics.lines().filter(|it| it.starts_with(name));
         values
             .map(|it| it.rsplit(' ').next().unwrap().parse::<i64>().unwrap())
             .sum()

@@ -31,18 +31,27 @@ impl Member {
             coordinator_keys: vec![GROUP.into()],
             ..Default::default()
         });
-        let mut member = Member {
+        let mut member = Member::new(wire, id);
+        eventually("the member has joined", || {
+            member.heartbeat(0).assignment.is_some()
+        });
+        member
+    }
+
+    /// Fetches from one node of a cluster. Another member must have joined the group.
+    pub fn at(address: &str) -> Member {
+        Member::new(Wire::kafka(address.parse().unwrap()).unwrap(), address)
+    }
+
+    fn new(mut wire: Wire, id: &str) -> Member {
+        Member {
             topic_id: wire.topic(TOPIC).topic_id,
             wire,
             epoch: 0,
             partition: 0,
             mode: share_fetch::RECORD_LIMIT,
             id: id.into(),
-        };
-        eventually("the member has joined", || {
-            member.heartbeat(0).assignment.is_some()
-        });
-        member
+        }
     }
 
     pub fn heartbeat(&mut self, member_epoch: i32) -> share_group_heartbeat::Response {

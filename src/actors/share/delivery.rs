@@ -11,12 +11,13 @@ use std::time::Duration;
 use actix::fut::wrap_future;
 use actix::{ActorFuture, ActorFutureExt, AsyncContext, Context, SpawnHandle};
 use tokio::sync::Notify;
-use tokio::time::sleep;
+use tokio::time::{sleep, sleep_until, Instant};
 
 use super::actor::{Acknowledge, Confirmation, Place, ShareActor};
 use super::demand::{Familiarity, Filling, Order};
+use super::lease::Lease;
 use super::reading::{Cache, Chunk, ScanRules};
-use super::store::Writer;
+use super::store::{Write, Writer};
 use klamm_engine::share::{Counts, SharePartition};
 use klamm_model::queue::AcknowledgeType;
 use klamm_model::{lock, Now, Offset, Refusal, Uptime};
@@ -46,6 +47,8 @@ pub(super) struct Delivery {
     /// `None` during a write.
     writer: Option<Writer>,
     last_write: Uptime,
+    /// `None` on a single node, which can have no successor.
+    lease: Option<Lease>,
     /// They wait for the next write.
     confirmations: Vec<Confirmation>,
     writes_done: u64,
@@ -61,6 +64,12 @@ impl Delivery {
         context: &mut ActorContext,
     ) -> Delivery {
         let delivery = Delivery {
+            lease: place
+                .shares
+                .resources
+                .peers
+                .is_some()
+                .then(Lease::after_claim),
             place,
             core,
             configured: None,
@@ -139,6 +148,10 @@ impl Delivery {
         orders: &mut VecDeque<Order>,
         context: &mut ActorContext,
     ) -> Result<(), &'static str> {
+        if self.lease.as_ref().is_some_and(Lease::is_renewal_overdue) {
+            // The locks end with the actor, so the withheld deliveries don't count.
+            return Err("its lease can't be renewed");
+        }
         let now = Now::read();
         self.configure(now);
         self.core.expire(now);
@@ -179,7 +192,7 @@ impl Delivery {
             .filter(|it| it.write_needed <= self.writes_done)
         {
             let locked = self.core.locked().0;
-            match order.fill(&mut self.core, &self.cache, now) {
+            match order.fill(&mut self.core, &self.cache, self.lease.as_mut(), now) {
                 Filling::Done => drop(orders.pop_front()),
                 _ if self.is_reading => return,
                 Filling::NeedsBatch(offset, records) => {
@@ -211,7 +224,7 @@ impl Delivery {
                 delivery.log_end = None;
                 let missing = delivery.core.scan(found, chunk.end());
                 if missing > 0 && delivery.place.is_compacted() {
-                    delivery.core.counts.lost += missing;
+                    delivery.core.counts.compacted += missing;
                 }
                 chunk
             },
@@ -271,27 +284,44 @@ impl Delivery {
             !self.confirmations.is_empty()
                 || orders.iter().any(|it| it.write_needed > self.writes_done)
         };
-        let Some(writer) = self
-            .writer
-            .take_if(|_| self.core.has_changes() || is_awaited())
-        else {
+        let commits =
+            self.core.has_changes() || self.lease.as_ref().is_some_and(Lease::needs_renewal);
+        let Some(writer) = self.writer.take_if(|_| commits || is_awaited()) else {
             return;
         };
         self.last_write = now.uptime;
-        let (place, changes, confirmations) = (
+        let (place, began, confirmations) = (
             self.place.clone(),
-            self.core.begin_write(),
+            Instant::now(),
             take(&mut self.confirmations),
         );
-        let write = wrap_future(async move { place.write(writer, changes).await });
+        let write = match commits {
+            true => Write::Commit(self.core.begin_write()),
+            false => Write::CheckFence,
+        };
+        let not_before = self
+            .lease
+            .as_ref()
+            .map(|it| it.predecessors_end)
+            .filter(|end| *end > began && !confirmations.is_empty());
+        let write = wrap_future(async move {
+            let written = place.write(writer, write).await;
+            if let Some(end) = not_before {
+                sleep_until(end).await;
+            }
+            written
+        });
         let write = write.map(|result, actor: &mut ShareActor, context| {
             result.map_err(|fenced| actor.end(&fenced.to_string(), context))
         });
-        after(context, write, |delivery, result, _| {
+        after(context, write, move |delivery, result, _| {
             if let Ok((writer, start)) = result {
                 delivery.writer = Some(writer);
                 delivery.writes_done += 1;
                 delivery.core.written(start);
+                if let Some(lease) = delivery.lease.as_mut().filter(|_| commits) {
+                    lease.renew(began);
+                }
                 confirmations.into_iter().for_each(|to| _ = to.send(Ok(())));
             }
         });
@@ -329,11 +359,16 @@ impl Delivery {
     }
 
     fn report(&mut self) {
-        let counts @ Counts { failed, lost } = take(&mut self.core.counts);
+        let counts @ Counts {
+            failed,
+            lost,
+            compacted,
+        } = take(&mut self.core.counts);
         if counts != Counts::default() {
             let mut totals = lock(&self.place.shares.counts);
             totals.failed += failed;
             totals.lost += lost;
+            totals.compacted += compacted;
         }
         if lost > 0 {
             log::warn!(

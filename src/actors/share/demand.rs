@@ -10,9 +10,10 @@ use bytes::Bytes;
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
+use super::lease::{Lease, Renewal};
 use super::reading::Cache;
 use klamm_engine::share::{Acquired, Holder, SharePartition, Wanted};
-use klamm_model::{lock, Now, Offset, PartitionId, Refusal, Timestamp};
+use klamm_model::{lock, ErrorCode, Now, Offset, PartitionId, Refusal, Timestamp};
 use klamm_record::{filter, Batch, BatchHeader, Codec, Filtered, Retention};
 
 /// How long a fetch that asks not to wait still waits for its partitions to load and read.
@@ -42,6 +43,7 @@ pub struct Delivered {
     pub acquired: Vec<Acquired>,
     /// The batches that have them.
     pub batches: Bytes,
+    renewal: Option<Renewal>,
 }
 
 /// Whether a session has fetched from a partition before.
@@ -82,11 +84,22 @@ impl Demand {
         _ = timeout(if max.is_zero() { LOOK_TIME_MAX } else { max }, over).await;
     }
 
-    /// Takes the results. No more records are acquired.
-    pub fn close(&self) -> Vec<(PartitionId, Result<Delivered, Refusal>)> {
-        let mut state = lock(&self.state);
-        state.is_closed = true;
-        std::mem::take(&mut state.results)
+    /// Takes the results, once their leases allow it. No more records are acquired.
+    pub async fn close(&self) -> Vec<(PartitionId, Result<Delivered, Refusal>)> {
+        let mut results = {
+            let mut state = lock(&self.state);
+            state.is_closed = true;
+            std::mem::take(&mut state.results)
+        };
+        for (_, result) in &mut results {
+            let Some(renewal) = result.as_mut().ok().and_then(|it| it.renewal.take()) else {
+                continue;
+            };
+            if !renewal.granted().await {
+                *result = Err(ErrorCode::NotLeaderOrFollower.into());
+            }
+        }
+        results
     }
 }
 
@@ -149,7 +162,13 @@ impl Order {
     }
 
     /// Acquires as many of the records in the cache as the fetch has room for.
-    pub fn fill(&self, core: &mut SharePartition, cache: &Cache, now: Now) -> Filling {
+    pub fn fill(
+        &self,
+        core: &mut SharePartition,
+        cache: &Cache,
+        lease: Option<&mut Lease>,
+        now: Now,
+    ) -> Filling {
         let Some(demand) = self.demand.upgrade() else {
             return Filling::Done;
         };
@@ -195,7 +214,11 @@ impl Order {
         }
         state.results.push((
             self.partition,
-            Ok(Delivered::new(acquired, batches.into_values())),
+            Ok(Delivered::new(
+                acquired,
+                batches.into_values(),
+                lease.and_then(Lease::cover),
+            )),
         ));
         Filling::Done
     }
@@ -219,6 +242,7 @@ impl Delivered {
     fn new<'a>(
         mut acquired: Vec<Acquired>,
         batches: impl Iterator<Item = (&'a BatchHeader, &'a Bytes, Range<usize>)>,
+        renewal: Option<Renewal>,
     ) -> Delivered {
         acquired.sort_unstable_by_key(|it| it.offsets.start);
         let mut pieces = Vec::<(Bytes, Range<usize>)>::new();
@@ -249,7 +273,11 @@ impl Delivered {
             [only] => only.clone(),
             several => several.concat().into(),
         };
-        Delivered { acquired, batches }
+        Delivered {
+            acquired,
+            batches,
+            renewal,
+        }
     }
 }
 

@@ -9,6 +9,7 @@
 //! | `actor` | the actor's life, and its messages |
 //! | `delivery` | what it does after each event: deliver, read, store |
 //! | `demand` | a fetch, which several share-partitions may fill |
+//! | `lease` | keeps a deposed leader from delivering |
 //! | `reading` | reads the log, and keeps the latest batches |
 //! | `store` | loads and writes the state at the share coordinator |
 //! | `dead_letters` | builds and appends them |
@@ -21,6 +22,7 @@ mod coordinators;
 mod dead_letters;
 mod delivery;
 mod demand;
+mod lease;
 mod progress;
 mod reading;
 mod remote;

@@ -23,6 +23,14 @@ pub(super) struct Writer {
     sequence: i32,
 }
 
+/// What a writer asks of the share coordinator.
+pub(super) enum Write {
+    /// Appends nothing, so a deposed coordinator may answer it.
+    CheckFence,
+    /// Appends a record, even without changes.
+    Commit(Vec<Span>),
+}
+
 impl Place {
     /// Fences earlier leaders, and continues from what they have stored.
     pub async fn load(&self) -> Result<(SharePartition, Writer), Refusal> {
@@ -80,15 +88,19 @@ impl Place {
         ))
     }
 
-    /// Returns the start offset once the changes are committed. Without any, it only checks the fence.
+    /// Returns the start offset once the changes are committed.
     pub async fn write(
         &self,
         mut writer: Writer,
-        mut changes: Vec<Span>,
+        write: Write,
     ) -> Result<(Writer, Offset), Refusal> {
+        let (step, mut changes) = match write {
+            Write::CheckFence => (0, Vec::new()),
+            Write::Commit(changes) => (1, changes),
+        };
         loop {
             let rest = changes.split_off(changes.len().min(CHANGES_PER_WRITE));
-            writer.sequence = writer.sequence.wrapping_add((!changes.is_empty()).into());
+            writer.sequence = writer.sequence.wrapping_add(step);
             let write = Operation::Write(self.replica.id(), writer.fence, writer.sequence, changes);
             let (_, start) = self.change(write).await?;
             if rest.is_empty() {

@@ -173,12 +173,12 @@ impl GroupState {
         let mut state = self.fenced(id, fence)?;
         let (mut stored, mut batches) = (self.0[&id].clone(), Batches::new());
         match sequence.wrapping_sub(state.sequence) {
-            ..=0 => changes = &[],
+            ..=0 => return Ok((batches, Answer::Stored(fence, state.start))),
             1 => state.written = now,
             // The topic has lost an earlier write.
             _ => return Err(ErrorCode::FencedStateEpoch),
         }
-        while !changes.is_empty() {
+        while state.sequence != sequence {
             state.apply(next_batch(&mut changes));
             if changes.is_empty() {
                 state.sequence = sequence;

@@ -59,6 +59,8 @@ pub struct Counts {
     pub failed: i64,
     /// Offsets that were deleted from the log before they were finished.
     pub lost: i64,
+    /// Offsets that compaction had emptied when they were first read, perhaps before the group began.
+    pub compacted: i64,
 }
 
 /// Consecutive records of one batch.

@@ -1,8 +1,7 @@
 //! Checks what the members of a share group did.
 //!
 //! - Some member accepts or rejects every record.
-//! - After that is confirmed, no current leader delivers the record. A leader that doesn't know yet that it is deposed may
-//!   do so, but then it can't confirm an acknowledgement.
+//! - After that is confirmed, no new fetch gets the record.
 //! - The dead letters are the rejected records.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,23 +35,19 @@ pub enum Violation {
     WrongDeadLetter(i64),
 }
 
-/// Returns the number of deliveries that are put down to deposed leaders. The values of the records must be unique.
-pub fn check(
-    records: &[Seen],
-    deliveries: &[Delivery],
-    letters: &Seen,
-) -> Result<usize, Violation> {
+/// The values of the records must be unique.
+pub fn check(records: &[Seen], deliveries: &[Delivery], letters: &Seen) -> Result<(), Violation> {
     let mut by_record = BTreeMap::<_, Vec<_>>::new();
     for it in deliveries {
         by_record.entry(it.record).or_default().push(it);
     }
     let dead = BTreeSet::from_iter(letters.iter().map(|it| it.1.trim_ascii_end()));
-    let (mut rejected, mut late) = (BTreeSet::new(), 0);
+    let mut rejected = BTreeSet::new();
     for (partition, records) in (0..).zip(records) {
         for (offset, value) in records {
             let (record, value) = ((partition, *offset), value.trim_ascii_end());
             let deliveries = by_record.remove(&record).unwrap_or_default();
-            late += check_record(record, value, &deliveries)?;
+            check_record(record, value, &deliveries)?;
             if deliveries.iter().any(|it| it.kind == Reject) {
                 rejected.insert(*dead.get(value).ok_or(Violation::NoDeadLetter(record))?);
             }
@@ -64,26 +59,22 @@ pub fn check(
     let wrong = letters
         .iter()
         .find(|it| !rejected.contains(it.1.trim_ascii_end()));
-    wrong.map_or(Ok(late), |it| Err(Violation::WrongDeadLetter(it.0)))
+    wrong.map_or(Ok(()), |it| Err(Violation::WrongDeadLetter(it.0)))
 }
 
-fn check_record(
-    record: Record,
-    value: &[u8],
-    deliveries: &[&Delivery],
-) -> Result<usize, Violation> {
+fn check_record(record: Record, value: &[u8], deliveries: &[&Delivery]) -> Result<(), Violation> {
     if deliveries.iter().any(|it| it.value != value) {
         return Err(Violation::Invented(record));
     }
     let finishing = deliveries.iter().filter(|it| it.kind != Release);
     finishing.clone().next().ok_or(Violation::Lost(record))?;
     let finished = finishing.filter_map(|it| it.confirmed).min();
-    let late = deliveries
+    match deliveries
         .iter()
-        .filter(|it| finished.is_some_and(|at| at < it.asked));
-    match late.clone().any(|it| it.confirmed.is_some()) {
+        .any(|it| finished.is_some_and(|at| at < it.asked))
+    {
         true => Err(Violation::DeliveredAgain(record)),
-        false => Ok(late.count()),
+        false => Ok(()),
     }
 }
 
@@ -101,9 +92,9 @@ fn each_violation_is_found() {
     let first = |kind| delivery(kind, 1, Some(3));
     let again = |asked, confirmed| vec![first(Accept), delivery(Accept, asked, confirmed)];
     for (deliveries, letters, expected) in [
-        (vec![first(Reject)], one, Ok(0)),
-        (again(2, Some(5)), none, Ok(0)),
-        (again(4, None), none, Ok(1)),
+        (vec![first(Reject)], one, Ok(())),
+        (again(2, Some(5)), none, Ok(())),
+        (again(4, None), none, Err(DeliveredAgain(record))),
         (again(4, Some(5)), none, Err(DeliveredAgain(record))),
         (vec![first(Release)], none, Err(Lost(record))),
         (vec![first(Reject)], none, Err(NoDeadLetter(record))),

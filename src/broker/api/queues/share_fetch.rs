@@ -196,7 +196,7 @@ impl Fetch<'_> {
             .stopping()
             .run_until_cancelled(demand.wait(wait))
             .await;
-        results.extend(demand.close());
+        results.extend(demand.close().await);
         let bytes = results
             .iter()
             .flat_map(|(_, it)| it)
@@ -236,7 +236,9 @@ fn check_request(request: &Request) -> Result<(), Refusal> {
 fn fill_in(data: &mut PartitionData, result: Result<Delivered, Refusal>) {
     use ErrorCode::*;
     match result {
-        Ok(Delivered { acquired, batches }) => {
+        Ok(Delivered {
+            acquired, batches, ..
+        }) => {
             data.records = Records(batches);
             data.acquired_records =
                 Vec::from_iter(acquired.into_iter().map(|it| AcquiredRecords {

@@ -77,7 +77,7 @@ pub fn lags(queues: &Queues, image: &MetadataImage, detail: Detail) -> Vec<Serie
 }
 
 /// The failed and lost records in the partitions that this node leads.
-pub fn counters(counts: Counts) -> [Series; 2] {
+pub fn counters(counts: Counts) -> [Series; 3] {
     let counter = |name, help, value: i64| {
         let mut series = Series::counter(name, help);
         series.add(&Labels::new(&[]), value);
@@ -93,6 +93,11 @@ pub fn counters(counts: Counts) -> [Series; 2] {
             "klamm_share_records_lost_total",
             "Offsets that were deleted before a share group had finished them",
             counts.lost,
+        ),
+        counter(
+            "klamm_share_offsets_compacted_total",
+            "Offsets that compaction had emptied when a share group reached them",
+            counts.compacted,
         ),
     ]
 }
