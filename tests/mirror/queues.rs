@@ -105,3 +105,39 @@ async fn a_group_that_has_had_no_record_yet_gets_the_first_one_after_the_cut_ove
         1
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_status_names_dead_letters_that_stay_behind_and_jobs_that_will_repeat() {
+    let pair = half_done();
+    run(&pair.source, "topic create dlq.jobs");
+    let (source, _) = pair.clients().await;
+    let mut member = source.queue_consumer("jobs", &["jobs"]).await.unwrap();
+    let jobs = member.receive(2, klamm_harness::WAIT_MAX).await.unwrap();
+    member
+        .acknowledge(&jobs[1..], klamm::client::AcknowledgeType::Accept)
+        .await
+        .unwrap();
+    let mirror = pair.mirror("jobs");
+    mirror.copy();
+    mirror.expect(&["status"], 0, "unless you mirror dlq.jobs too");
+    mirror.expect(&["status"], 0, "up to 1 finished record again");
+}
+
+#[test]
+fn a_partition_that_was_added_after_the_last_member_left_starts_at_its_first_record() {
+    let pair = half_done();
+    run(
+        &pair.source,
+        "config set --group jobs share.auto.offset.reset=latest",
+    );
+    run(&pair.source, "topic alter jobs --partitions 2");
+    let batch = klamm_harness::batches::timed(&[(klamm::model::Timestamp::now().0, "e")]);
+    assert!(wire(&pair.source)
+        .produce("jobs", 1, -1, batch)
+        .error_code
+        .is_ok());
+    pair.mirror("jobs").cut_over();
+    let described: serde_json::Value =
+        serde_json::from_str(&run(&pair.target, "queue describe jobs -o json")).unwrap();
+    assert_eq!(described["partitions"][1]["start"], 0);
+}

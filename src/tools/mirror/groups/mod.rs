@@ -131,9 +131,7 @@ pub fn report(groups: &[Group], report: &mut Report) {
             let text = format_args!("the mirror leaves its offsets at the target in {partitions}");
             report.note(format_args!("group {}", found.name), text);
         }
-        if let Some(queue) = found.queue.as_ref().filter(|it| it.unstarted > 0) {
-            let partitions = plural(queue.unstarted, "partition");
-            let text = format_args!("the source has no start offset in {partitions}, so share.auto.offset.reset may skip records");
+        for text in found.queue.iter().flat_map(queues::QueueCopy::notes) {
             report.note(format_args!("group {}", found.name), text);
         }
         report.groups.push(found);

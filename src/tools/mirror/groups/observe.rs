@@ -28,11 +28,21 @@ pub async fn observe(
         let is_left = group.protocol_type.is_empty() && !at_source.contains_key(name);
         (is_left && selection.has(name)).then_some(name)
     }));
+    let source_starts =
+        &Ends::from_iter(report.partitions().map(|(key, it)| (key, it.source_start)));
     let source_ends = &Ends::from_iter(report.partitions().map(|(key, it)| (key, it.source_end)));
     let each = names.into_iter().map(|name| async move {
         let listed = [at_source.get(name), at_target.get(name)];
         let observed = match listed[0].is_some_and(is_share_group) {
-            true => queues::observe([source, target], name, listed[1], source_ends).await,
+            true => {
+                queues::observe(
+                    [source, target],
+                    name,
+                    listed[1],
+                    [source_starts, source_ends],
+                )
+                .await
+            }
             false => observe_one([source, target], name, listed, ends).await,
         };
         (name, observed)

@@ -3,11 +3,11 @@
 //! A start offset can't be marked as a copy, so it is written only once, by the cut-over. Any that the target has counts as
 //! its own.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use klamm_client::{ConfigScope, GroupOffsets, Queue, QueuePartition, TopicPartition};
 use klamm_model::queue::DEAD_LETTER_TOPIC_CONFIG;
-use klamm_model::{ErrorCode, Offset};
+use klamm_model::{plural, ErrorCode, Offset};
 use klamm_protocol::describe_configs::SOURCE_DYNAMIC_GROUP_CONFIG;
 use klamm_protocol::incremental_alter_configs::AlterConfigOp;
 use klamm_protocol::list_groups::ListedGroup;
@@ -30,14 +30,36 @@ pub struct QueueCopy {
     /// The number of partitions where the group could skip records, since neither cluster has a start offset. Kafka stores
     /// none before the first acknowledgement.
     pub(crate) unstarted: usize,
+    /// The number of finished offsets above the starts.
+    repeated: usize,
+    /// Its dead-letter topic at the source, if that exists and isn't mirrored.
+    left_behind: Option<String>,
 }
 
-/// `None` unless the source's share group concerns the mirror topics. `ends` are the source's, read before this call.
+impl QueueCopy {
+    /// How the group at the target will differ from that at the source.
+    pub(super) fn notes(&self) -> impl Iterator<Item = String> {
+        let (partitions, records) = (
+            plural(self.unstarted, "partition"),
+            plural(self.repeated, "finished record"),
+        );
+        let notes = [
+            (self.unstarted > 0).then(|| format!("the source has no start offset in {partitions}")),
+            (self.repeated > 0).then(|| format!("the target will deliver up to {records} again")),
+            self.left_behind.as_ref().map(|it| {
+                format!("its dead letters stay at the source unless you mirror {it} too")
+            }),
+        ];
+        notes.into_iter().flatten()
+    }
+}
+
+/// `None` unless the source's share group concerns the mirror topics. The bounds of the logs are the source's, from before this call.
 pub(super) async fn observe(
     [source, target]: [&Cluster; 2],
     name: &str,
     at_target: Option<&ListedGroup>,
-    ends: &Ends,
+    [firsts, ends]: [&Ends; 2],
 ) -> Result<Option<Group>, Error> {
     let Some(mut queue) = describe(source, name, ends).await? else {
         return Ok(None);
@@ -62,15 +84,20 @@ pub(super) async fn observe(
     for drained in queue.partitions.iter_mut().filter(|it| it.lag == Some(0)) {
         drained.start = drained.start.map(|it| it.max(ends[&key(drained)]));
     }
-    // Otherwise `latest` would skip what is written between the cut-over and the first fetch.
-    for empty in queue
-        .partitions
-        .iter_mut()
-        .filter(|it| ends[&key(it)] == Offset::ZERO)
-    {
-        empty.start = Some(Offset::ZERO);
+    let (mut source_offsets, mut unstarted) = (starts(&queue), Vec::new());
+    let listed = BTreeSet::from_iter(queue.partitions.iter().map(key));
+    let topics = BTreeSet::from_iter(listed.iter().map(|it| &it.0));
+    for (partition, end) in ends.iter().filter(|(it, _)| topics.contains(&it.0)) {
+        let first = firsts[partition];
+        match source_offsets.contains_key(partition) {
+            true => {}
+            // It is empty, or was added after the last member left. So the group has had none of its records.
+            false if first == *end || !listed.contains(partition) => {
+                _ = source_offsets.insert(partition.clone(), first)
+            }
+            false => unstarted.push(partition),
+        }
     }
-    let source_offsets = starts(&queue);
     // An equal start is set again, since a trial run may have finished records above it.
     let copied = source_offsets
         .iter()
@@ -79,20 +106,21 @@ pub(super) async fn observe(
         configs_of(source, name).await?,
         configs_of(target, name).await?,
     );
+    let left_behind = unmirrored_dead_letters(source, &configs, ends).await;
     configs.retain(|name, _| !own_configs.contains_key(name));
     let reset = own_configs.get(OFFSET_RESET).or(configs.get(OFFSET_RESET));
     let may_skip = reset.is_none_or(|it| it != "earliest");
-    let unstarted = queue
-        .partitions
-        .iter()
-        .filter(|it| may_skip && it.start.is_none() && !own.contains_key(&key(it)));
+    unstarted.retain(|it| may_skip && !own.contains_key(*it));
+    let finished = |it: &QueuePartition| usize::try_from(ends[&key(it)] - it.start? - it.lag?).ok();
     let copy = QueueCopy {
         starts: copied
             .map(|(key, start)| ((key.0.to_string(), key.1), ends[key].min(*start)))
             .collect(),
         dead_letter_topic: configs.remove(DEAD_LETTER_TOPIC_CONFIG),
         configs,
-        unstarted: unstarted.count(),
+        unstarted: unstarted.len(),
+        repeated: queue.partitions.iter().filter_map(finished).sum(),
+        left_behind,
     };
     Ok(Some(Group {
         is_at_source: true,
@@ -108,6 +136,20 @@ pub(super) async fn observe(
             ..GroupReport::default()
         },
     }))
+}
+
+async fn unmirrored_dead_letters(
+    source: &Cluster,
+    configs: &Configs,
+    ends: &Ends,
+) -> Option<String> {
+    let topic = configs
+        .get(DEAD_LETTER_TOPIC_CONFIG)
+        .filter(|it| !it.is_empty() && !ends.contains_key(&(it.as_str().into(), 0)))?;
+    match source.client.admin().describe_topic(topic).await {
+        Err(error) if error.is_unknown_topic() => None,
+        _ => Some(topic.clone()),
+    }
 }
 
 /// With only the partitions of the mirror topics.
