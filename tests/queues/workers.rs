@@ -1,5 +1,8 @@
 //! `klamm queue`.
 
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt;
+
 use klamm_harness::eventually;
 
 use crate::*;
@@ -51,8 +54,18 @@ fn a_worker_that_is_set_up_wrongly_takes_no_record() {
     let queue = Queue::start(&[]);
     queue.append(1);
     queue.run("topic create dlq.workers");
+    let dir = tempfile::tempdir().unwrap();
+    let script = |name, text, mode| {
+        let path = dir.path().join(name);
+        fs::write(&path, text).unwrap();
+        fs::set_permissions(&path, Permissions::from_mode(mode)).unwrap();
+        path.display().to_string()
+    };
     for (program, cause) in [
         ("./missing", "no such executable"),
+        (&script("a", "#!/bin/sh\n", 0o644), "chmod +x"),
+        (&script("b", "#!/usr/bin/env sh\r\n", 0o755), "CRLF"),
+        (&script("c", "#! /bin/missing -e\n", 0o755), "interpreter"),
         ("false", "can't take dead letters"),
     ] {
         let error = queue
@@ -61,4 +74,38 @@ fn a_worker_that_is_set_up_wrongly_takes_no_record() {
         assert!(error.contains(cause), "{error}");
     }
     assert_eq!(queue.join("a").fetch(1), [(0..=0, 1)]);
+}
+
+#[test]
+fn a_redrive_stops_at_a_dead_letter_of_a_deleted_topic_and_continues_there() {
+    let queue = Queue::start(&[]);
+    for (count, topic) in (1..).zip(["kept", "recreated", "gone"]) {
+        queue.run(&format!("topic create {topic}"));
+        queue.broker.connect().append(topic, &["job"]);
+        queue.run(&format!(
+            "queue work {topic} -g workers -n 1 -- sh -c exit 65"
+        ));
+        eventually("it is a dead letter", || {
+            queue.described()["dead_letters"] == count
+        });
+    }
+    let stops_at = |partition, left| {
+        let error = queue.try_run("queue redrive workers").unwrap_err();
+        assert!(error.contains(partition), "{error}");
+        assert_eq!(queue.described()["dead_letters"], left);
+    };
+    queue.run("topic delete recreated");
+    queue.run("topic delete gone");
+    stops_at("recreated-0", 2);
+    queue.run("topic create recreated");
+    queue.run("queue reset workers -t recreated --to-earliest --execute");
+    stops_at("gone-0", 1);
+    queue.run("queue redrive workers --skip-unknown");
+    assert_eq!(queue.described()["dead_letters"], 0);
+    for topic in ["kept", "recreated"] {
+        assert_eq!(
+            queue.run(&format!("queue work {topic} -g workers -n 1 -- cat")),
+            "job"
+        );
+    }
 }

@@ -131,13 +131,16 @@ impl MetadataImage {
             return refuse(format!("it needs {TAKES_DEAD_LETTERS}=true"));
         }
         let config = TopicConfig::of(topic, defaults);
-        match config.cleanup_policy.compacts()
-            || config.mirror_source.is_some()
-            || !config.schema_rules.is_empty()
-        {
-            true => refuse("it is compacted, is a mirror, or validates schemas".into()),
-            false => Ok(()),
-        }
+        let obstacles = [
+            (config.cleanup_policy.compacts(), "it is compacted"),
+            (
+                config.mirror_source.is_some(),
+                "it is a mirror until the cut-over",
+            ),
+            (!config.schema_rules.is_empty(), "it validates schemas"),
+        ];
+        let found = obstacles.into_iter().find(|(applies, _)| *applies);
+        found.map_or(Ok(()), |(_, reason)| refuse(reason.into()))
     }
 
     /// A topic for the dead letters of `source`, unless the brokers may not create one. Its records never expire.

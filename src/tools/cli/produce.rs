@@ -120,7 +120,7 @@ pub struct Args {
     /// Compression of batches
     #[arg(short = 'z', long, value_enum, default_value_t = Compression::None, value_name = "CODEC")]
     compression: Compression,
-    /// Write to this partition [default: chosen by the key; round-robin without a key]
+    /// Write to this partition [default: chosen by the key; without a key, batches take turns]
     #[arg(short, long, value_name = "N")]
     partition: Option<i32>,
     /// The hash by which a key chooses its partition; use that of the topic's other producers [default: murmur2]

@@ -1,6 +1,7 @@
 //! `klamm queue`: topics as queues of jobs, which share groups work through.
 
 mod describe;
+mod program;
 mod redrive;
 mod work;
 
@@ -18,6 +19,7 @@ pub enum Command {
     ///
     /// All records from there on are delivered as if for the first time, including those that were finished.
     /// A group that doesn't exist is created, without the configs that `klamm queue work` would give it.
+    /// To delete one, use `klamm group delete`.
     Reset(reset::Args),
 }
 

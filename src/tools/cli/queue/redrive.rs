@@ -17,11 +17,14 @@ use klamm_record::RecordView;
 /// Write a share group's dead letters to their topics again, so that it retries them
 ///
 /// All readers of those topics see the new records. The dead letters stay, but the next redrive skips
-/// them. One that is interrupted may write some twice.
+/// them. Some may be written twice if it is interrupted, or if two run at once.
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// The group's ID
     group: String,
+    /// Skip dead letters of partitions that the group no longer reads, instead of stopping there
+    #[arg(long)]
+    skip_unknown: bool,
     #[command(flatten)]
     bootstrap: Bootstrap,
 }
@@ -32,10 +35,17 @@ struct Redrive {
     group: String,
     /// Anybody who may write dead letters can name a topic in them, so only the group's own are believed.
     sources: BTreeSet<(String, i32)>,
+    skip_unknown: bool,
     written: u64,
 }
 
-pub async fn run(Args { group, bootstrap }: Args) -> Result<(), CliError> {
+pub async fn run(
+    Args {
+        group,
+        skip_unknown,
+        bootstrap,
+    }: Args,
+) -> Result<(), CliError> {
     let client = bootstrap.connect().await?;
     let Some(queue) = client.admin().describe_queue(&group).await? else {
         return Err(CliError::failed(format!("there is no share group {group}")));
@@ -57,6 +67,7 @@ pub async fn run(Args { group, bootstrap }: Args) -> Result<(), CliError> {
             .into_iter()
             .map(|it| (it.topic, it.partition))
             .collect(),
+        skip_unknown,
         written: 0,
     };
     for (partition, offsets) in dead.partitions {
@@ -83,12 +94,20 @@ impl Redrive {
                 .admin()
                 .excerpt(&(topic.into(), partition), offsets.start, READ_BYTES)
                 .await?;
-            let mut deliveries = Vec::new();
-            for batch in &excerpt.batches {
+            let (mut deliveries, mut failure) = (Vec::new(), None);
+            'excerpt: for batch in &excerpt.batches {
                 for record in &excerpt.records(batch)? {
                     let record = record.map_err(|it| excerpt.corrupt(batch.header(), it))?;
-                    if offsets.contains(&record.offset) {
-                        deliveries.extend(self.send(record).await?);
+                    let offset = record.offset;
+                    if !offsets.contains(&offset) {
+                        continue;
+                    }
+                    match self.send(record).await {
+                        Ok(delivery) => deliveries.extend(delivery),
+                        Err(error) => {
+                            (offsets.end, failure) = (offset, Some(error));
+                            break 'excerpt;
+                        }
                     }
                 }
             }
@@ -100,6 +119,7 @@ impl Redrive {
             }
             offsets.start = excerpt.next.min(offsets.end);
             self.commit(topic, partition, offsets.start).await?;
+            failure.map_or(Ok(()), Err)?;
         }
         Ok(())
     }
@@ -113,11 +133,23 @@ impl Redrive {
             self.sources
                 .get(&(field("topic")?.into(), field("partition")?.parse().ok()?))
         };
-        let Some((topic, partition)) = source().filter(|_| field("record.omitted").is_none())
-        else {
-            warn(&format!("skipped the dead letter at offset {}: it lacks its record, or the group doesn't read its topic", letter.offset));
-            return Ok(None);
+        let name = || {
+            let [topic, partition, offset] =
+                ["topic", "partition", "offset"].map(|it| field(it).unwrap_or("?").escape_debug());
+            format!("the dead letter of offset {offset} of {topic}-{partition}")
         };
+        let skip = |reason| {
+            warn(&format!("skipped {}: {reason}", name()));
+            Ok(None)
+        };
+        let (topic, partition) = match source() {
+_ if field("record.omitted").is_some() => return skip("it lacks its record"),
+Some(source) => source,
+None if self.skip_unknown => return skip("the group doesn't read that partition"),
+None => return Err(CliError::failed(format!(
+"stopped at {}, which the group doesn't read. If the topic was deleted, create it and start a worker; \
+                     or use --skip-unknown", name()))),
+};
         let own = letter.headers.iter();
         let own = Vec::from_iter(own.filter(|it| !it.key.starts_with(DEAD_LETTER_HEADER_PREFIX)));
         let record = ProducerRecord {

@@ -1,10 +1,8 @@
 //! `klamm queue work`: runs a command for each record.
 
-use std::env;
 use std::ffi::{OsStr, OsString};
 use std::io::{self, Write};
 use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::pin::pin;
 use std::process::{Command, ExitStatus, Stdio};
@@ -15,6 +13,7 @@ use futures_util::FutureExt;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
+use super::program;
 use crate::connection::Bootstrap;
 use crate::error::CliError;
 use crate::output::{inform, warn};
@@ -37,7 +36,8 @@ const KEY_BYTES_MAX: usize = 32 * 1024;
 ///
 /// The command gets the record's value on stdin, and KLAMM_TOPIC, KLAMM_PARTITION, KLAMM_OFFSET,
 /// KLAMM_DELIVERY_COUNT and KLAMM_RECORD_KEY in its environment. Exit code 0 accepts the record, 65 makes it a
-/// dead letter, and any other retries it. Its lock is renewed while the command runs.
+/// dead letter, and any other retries it. Its lock is renewed while the command runs. A key with a NUL byte or more
+/// than 32 KiB is left out.
 ///
 /// A new group reads committed records from the first one on, waits a second before the first retry, and writes dead
 /// letters to dlq.GROUP, unless it has other configs. SIGTERM ends the worker after its current record.
@@ -59,7 +59,7 @@ pub struct Args {
 }
 
 pub async fn run(args: Args) -> Result<(), CliError> {
-    require_program(Path::new(&args.command[0]))?;
+    program::check(Path::new(&args.command[0]))?;
     let client = args.bootstrap.connect().await?;
     let (admin, group) = (client.admin(), args.group.as_ref().unwrap_or(&args.topic));
     suggest::topic(&admin, admin.describe_topic(&args.topic)).await?;
@@ -73,31 +73,11 @@ pub async fn run(args: Args) -> Result<(), CliError> {
     }
     let mut queue = client.queue_consumer(group, &[&args.topic]).await?;
     if let Ok(None) = dead_letters::topic_of(&admin, group).await {
-        warn(&format!("records that keep failing will be skipped, since group {group} has no {DEAD_LETTER_TOPIC_CONFIG}"));
+        warn(&format!("records that keep failing will be skipped, unless you run `klamm config set --group {group} {DEAD_LETTER_TOPIC_CONFIG}=dlq.NAME`"));
     }
     let outcome = work(&args, &mut queue).await;
     queue.close().await;
     outcome
-}
-
-/// Otherwise each start of a mistyped worker would use up a delivery of a good record.
-fn require_program(name: &Path) -> Result<(), CliError> {
-    let is_executable = |file: &Path| {
-        file.metadata()
-            .is_ok_and(|it| it.is_file() && it.permissions().mode() & 0o111 != 0)
-    };
-    let exists = match name.as_os_str().as_bytes().contains(&b'/') {
-        true => is_executable(name),
-        false => env::var_os("PATH")
-            .is_none_or(|all| env::split_paths(&all).any(|it| is_executable(&it.join(name)))),
-    };
-    match exists {
-        true => Ok(()),
-        false => Err(CliError::failed(format!(
-            "can't run {}: there is no such executable",
-            name.display()
-        ))),
-    }
 }
 
 /// With Kafka's defaults, a group would skip the jobs that are waiting, and drop those that fail.
