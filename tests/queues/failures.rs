@@ -260,7 +260,10 @@ async fn a_leader_that_is_cut_off_delivers_nothing_that_its_successor_has_confir
     network.isolate(BrokerId(1), Cut::Both);
     assert_eq!(at_successor.fetch(1), [(1..=1, 1)]);
     at_successor.acknowledge(1..=1, Accept);
-    assert!(at_deposed.gets_nothing());
+    eventually("the deposed leader sends its member away", || {
+        assert!(at_deposed.gets_nothing());
+        at_deposed.error == ErrorCode::NotLeaderOrFollower
+    });
 }
 
 /// Java's share consumer stays with its leader for as long as that is listed.
@@ -281,4 +284,47 @@ async fn java_is_no_longer_told_of_a_killed_broker_once_its_partitions_have_new_
     });
     let listed = wire.call::<metadata::Api>(&Default::default()).brokers;
     assert!(listed.iter().all(|it| it.node_id != BrokerId(1)));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_fetch_that_waits_in_vain_for_the_lease_uses_up_no_delivery() {
+    let mut cluster = Cluster::start_with(3, |_, _, address| address.into(), &[]);
+    let (client, bootstrap) = (cluster.client().await, cluster.bootstrap());
+    cluster.await_all_active(&client).await;
+    for topic in [
+        "__consumer_offsets --replicas 1",
+        "__share_group_state --replicas 3",
+        "jobs --replicas 1",
+    ] {
+        run(
+            &bootstrap,
+            &format!("topic create {topic} -c min.insync.replicas=1"),
+        )
+        .unwrap();
+    }
+    run(
+        &bootstrap,
+        "config set --group workers share.auto.offset.reset=earliest",
+    )
+    .unwrap();
+    client
+        .queue_consumer(GROUP, &[TOPIC])
+        .await
+        .unwrap()
+        .close()
+        .await;
+    let leader = cluster.node(BrokerId(1)).kafka.clone();
+    let mut member = Member::at(&leader);
+    member.wire.append(TOPIC, &["first"]);
+    member.fetch(1);
+    member.acknowledge(0..=0, Accept);
+
+    cluster.node(BrokerId(3)).kill();
+    // The lease ends meanwhile.
+    assert_eq!(member.poll(1, 500), []);
+    member.wire.append(TOPIC, &["second"]);
+    assert!(member.gets_nothing());
+    drop(member);
+    cluster.restart(&[BrokerId(3)]);
+    assert_eq!(Member::at(&leader).fetch(1), [(1..=1, 1)]);
 }

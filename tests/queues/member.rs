@@ -20,6 +20,8 @@ pub struct Member {
     pub epoch: i32,
     pub partition: i32,
     pub mode: i8,
+    /// That of the partition in the last fetch.
+    pub error: ErrorCode,
     id: String,
     topic_id: TopicId,
 }
@@ -50,6 +52,7 @@ impl Member {
             epoch: 0,
             partition: 0,
             mode: share_fetch::RECORD_LIMIT,
+            error: ErrorCode::None,
             id: id.into(),
         }
     }
@@ -79,7 +82,7 @@ impl Member {
         self.poll(1, 0).is_empty()
     }
 
-    fn poll(&mut self, max_records: i32, max_wait_ms: i32) -> Acquired {
+    pub fn poll(&mut self, max_records: i32, max_wait_ms: i32) -> Acquired {
         let request = share_fetch::Request {
             group_id: Some(GROUP.into()),
             member_id: Some(self.id.clone()),
@@ -94,6 +97,7 @@ impl Member {
         let response = self.wire.call::<share_fetch::Api>(&request);
         assert_eq!(response.error_code, ErrorCode::None);
         let data = &response.responses[0].partitions[0];
+        self.error = data.error_code;
         let sent = batches::records(&data.records.0);
         Vec::from_iter(data.acquired_records.iter().map(|it| {
             let offsets = it.first_offset.0..=it.last_offset.0;

@@ -9,9 +9,11 @@ use actix::{
     Actor, ActorContext, ActorFutureExt, AsyncContext, Context, Handler, Message, WrapFuture,
 };
 use tokio::sync::oneshot;
+use tokio::time::Instant;
 
 use super::delivery::Delivery;
 use super::demand::Order;
+use super::lease::Lease;
 use super::{no_locks, Key, Shares};
 use crate::handle::Handle;
 use crate::partition::PartitionHandle;
@@ -135,11 +137,19 @@ impl Actor for ShareActor {
             .status
             .faults
             .connect(context.address().recipient());
-        let place = self.place.clone();
+        let (place, began) = (self.place.clone(), Instant::now());
         let loaded = async move { place.load().await }.into_actor(self);
-        context.spawn(loaded.map(|loaded, actor, context| match loaded {
+        context.spawn(loaded.map(move |loaded, actor, context| match loaded {
             Ok((core, writer)) => {
-                actor.delivery = Some(Delivery::start(actor.place.clone(), core, writer, context));
+                let has_peers = actor.place.shares.resources.peers.is_some();
+                let lease = has_peers.then(|| Lease::after_claim(began));
+                actor.delivery = Some(Delivery::start(
+                    actor.place.clone(),
+                    core,
+                    writer,
+                    lease,
+                    context,
+                ));
                 actor.proceed(context);
             }
             Err(refusal) => {

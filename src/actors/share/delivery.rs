@@ -61,15 +61,10 @@ impl Delivery {
         place: Rc<Place>,
         core: SharePartition,
         writer: Writer,
+        lease: Option<Lease>,
         context: &mut ActorContext,
     ) -> Delivery {
         let delivery = Delivery {
-            lease: place
-                .shares
-                .resources
-                .peers
-                .is_some()
-                .then(Lease::after_claim),
             place,
             core,
             configured: None,
@@ -82,6 +77,7 @@ impl Delivery {
             more: Arc::default(),
             writer: Some(writer),
             last_write: Uptime::now(),
+            lease,
             confirmations: Vec::new(),
             writes_done: 0,
             is_writing_dead_letters: false,
@@ -148,10 +144,6 @@ impl Delivery {
         orders: &mut VecDeque<Order>,
         context: &mut ActorContext,
     ) -> Result<(), &'static str> {
-        if self.lease.as_ref().is_some_and(Lease::is_renewal_overdue) {
-            // The locks end with the actor, so the withheld deliveries don't count.
-            return Err("its lease can't be renewed");
-        }
         let now = Now::read();
         self.configure(now);
         self.core.expire(now);
@@ -188,12 +180,13 @@ impl Delivery {
 
     fn fill(&mut self, orders: &mut VecDeque<Order>, now: Now, context: &mut ActorContext) {
         while let Some(order) = orders
-            .front()
+            .front_mut()
             .filter(|it| it.write_needed <= self.writes_done)
         {
             let locked = self.core.locked().0;
-            match order.fill(&mut self.core, &self.cache, self.lease.as_mut(), now) {
+            match order.fill(&mut self.core, &self.cache, self.lease.as_ref(), now) {
                 Filling::Done => drop(orders.pop_front()),
+                Filling::NeedsRenewal => order.write_needed = self.writes_done + 1,
                 _ if self.is_reading => return,
                 Filling::NeedsBatch(offset, records) => {
                     return self.reread(offset, records, context)
@@ -284,8 +277,8 @@ impl Delivery {
             !self.confirmations.is_empty()
                 || orders.iter().any(|it| it.write_needed > self.writes_done)
         };
-        let commits =
-            self.core.has_changes() || self.lease.as_ref().is_some_and(Lease::needs_renewal);
+        let needs_renewal = |it: &Order| it.is_renewing && it.write_needed > self.writes_done;
+        let commits = self.core.has_changes() || orders.front().is_some_and(needs_renewal);
         let Some(writer) = self.writer.take_if(|_| commits || is_awaited()) else {
             return;
         };

@@ -8,16 +8,20 @@ use std::time::Duration;
 use actix::Message;
 use bytes::Bytes;
 use tokio::sync::Notify;
-use tokio::time::timeout;
+use tokio::time::{timeout, Instant};
 
-use super::lease::{Lease, Renewal};
+use super::lease::Lease;
 use super::reading::Cache;
 use klamm_engine::share::{Acquired, Holder, SharePartition, Wanted};
-use klamm_model::{lock, ErrorCode, Now, Offset, PartitionId, Refusal, Timestamp};
+use klamm_model::{lock, Now, Offset, PartitionId, Refusal, Timestamp};
 use klamm_record::{filter, Batch, BatchHeader, Codec, Filtered, Retention};
 
 /// How long a fetch that asks not to wait still waits for its partitions to load and read.
 const LOOK_TIME_MAX: Duration = Duration::from_secs(1);
+/// How much longer than it asks a fetch waits for records that only lack a lease. franz-go allows five seconds.
+const RENEWAL_WAIT_MAX: Duration = Duration::from_secs(4);
+/// The same once it has other records.
+const RENEWAL_LINGER: Duration = Duration::from_millis(5);
 
 /// A fetch's limits, and what it has got.
 pub struct Demand {
@@ -32,9 +36,18 @@ struct State {
     results: Vec<(PartitionId, Result<Delivered, Refusal>)>,
     /// The number of partitions that may yet find records without waiting for any.
     looking: usize,
+    /// The number of partitions that have records for it, and are renewing their leases.
+    renewing: i64,
     /// Whether a partition has delivered records, or its actor has ended.
     is_ready: bool,
     is_closed: bool,
+}
+
+impl State {
+    /// How many more records the fetch wants.
+    fn room(&self) -> i64 {
+        self.wanted.records_max - self.wanted.acquired
+    }
 }
 
 /// The records that a fetch has acquired from one partition.
@@ -43,7 +56,6 @@ pub struct Delivered {
     pub acquired: Vec<Acquired>,
     /// The batches that have them.
     pub batches: Bytes,
-    renewal: Option<Renewal>,
 }
 
 /// Whether a session has fetched from a partition before.
@@ -63,6 +75,7 @@ impl Demand {
             bytes_left: bytes_max,
             results: Vec::new(),
             looking: 0,
+            renewing: 0,
             is_ready: false,
             is_closed: false,
         };
@@ -76,30 +89,30 @@ impl Demand {
     /// Waits for records. Errors don't end the wait, so that clients don't spin.
     pub async fn wait(&self, max: Duration) {
         let is_over = |state: &State| state.is_ready || (max.is_zero() && state.looking == 0);
+        self.wait_until(if max.is_zero() { LOOK_TIME_MAX } else { max }, is_over)
+            .await;
+        self.wait_until(RENEWAL_WAIT_MAX, |it| {
+            it.renewing == 0 || it.wanted.acquired > 0
+        })
+        .await;
+        self.wait_until(RENEWAL_LINGER, |it| it.renewing == 0 || it.room() <= 0)
+            .await;
+    }
+
+    async fn wait_until(&self, max: Duration, is_over: impl Fn(&State) -> bool) {
         let over = async {
             while !is_over(&lock(&self.state)) {
                 self.changed.notified().await;
             }
         };
-        _ = timeout(if max.is_zero() { LOOK_TIME_MAX } else { max }, over).await;
+        _ = timeout(max, over).await;
     }
 
-    /// Takes the results, once their leases allow it. No more records are acquired.
-    pub async fn close(&self) -> Vec<(PartitionId, Result<Delivered, Refusal>)> {
-        let mut results = {
-            let mut state = lock(&self.state);
-            state.is_closed = true;
-            std::mem::take(&mut state.results)
-        };
-        for (_, result) in &mut results {
-            let Some(renewal) = result.as_mut().ok().and_then(|it| it.renewal.take()) else {
-                continue;
-            };
-            if !renewal.granted().await {
-                *result = Err(ErrorCode::NotLeaderOrFollower.into());
-            }
-        }
-        results
+    /// Takes the results. No more records are acquired.
+    pub fn close(&self) -> Vec<(PartitionId, Result<Delivered, Refusal>)> {
+        let mut state = lock(&self.state);
+        state.is_closed = true;
+        std::mem::take(&mut state.results)
     }
 }
 
@@ -113,7 +126,10 @@ pub(super) struct Order {
     pub familiarity: Familiarity,
     /// It gets no records before the actor has done this many writes.
     pub write_needed: u64,
+    arrived: Instant,
     is_looking: bool,
+    /// Whether it counts in its demand's `renewing`.
+    pub is_renewing: bool,
 }
 
 /// The result of an attempt to fill an order.
@@ -122,6 +138,8 @@ pub(super) enum Filling {
     Done,
     /// The batch with this offset must be read first. The fetch wants this many more records.
     NeedsBatch(Offset, usize),
+    /// The lease must be renewed first.
+    NeedsRenewal,
     /// No record is ready.
     Nothing,
 }
@@ -134,7 +152,9 @@ impl Order {
             partition,
             familiarity,
             write_needed: 0,
+            arrived: Instant::now(),
             is_looking: true,
+            is_renewing: false,
         }
     }
 
@@ -153,6 +173,9 @@ impl Order {
         if std::mem::take(&mut self.is_looking) {
             self.update(|state| state.looking -= 1);
         }
+        if std::mem::take(&mut self.is_renewing) {
+            self.update(|state| state.renewing -= 1);
+        }
     }
 
     pub fn fail(mut self, refusal: &Refusal) {
@@ -163,10 +186,10 @@ impl Order {
 
     /// Acquires as many of the records in the cache as the fetch has room for.
     pub fn fill(
-        &self,
+        &mut self,
         core: &mut SharePartition,
         cache: &Cache,
-        lease: Option<&mut Lease>,
+        lease: Option<&Lease>,
         now: Now,
     ) -> Filling {
         let Some(demand) = self.demand.upgrade() else {
@@ -175,7 +198,7 @@ impl Order {
         let state = &mut *lock(&demand.state);
         let (mut acquired, mut batches) = (Vec::new(), BTreeMap::new());
         let filling = loop {
-            if state.is_closed || state.wanted.acquired >= state.wanted.records_max {
+            if state.is_closed || state.room() <= 0 {
                 break Filling::Done;
             }
             let Some(offset) = core
@@ -185,14 +208,14 @@ impl Order {
                 break Filling::Nothing;
             };
             let Some((header, chunk, range)) = cache.find(offset) else {
-                break Filling::NeedsBatch(
-                    offset,
-                    (state.wanted.records_max - state.wanted.acquired) as usize,
-                );
+                break Filling::NeedsBatch(offset, state.room() as usize);
             };
             if header.record_count == 0 {
                 core.discard_next(header.next_offset() - offset);
                 continue;
+            }
+            if let Some(postponed) = lease.and_then(|it| self.postpone(it, state)) {
+                break postponed;
             }
             let size = if batches.contains_key(&header.base_offset) {
                 0
@@ -214,13 +237,25 @@ impl Order {
         }
         state.results.push((
             self.partition,
-            Ok(Delivered::new(
-                acquired,
-                batches.into_values(),
-                lease.and_then(Lease::cover),
-            )),
+            Ok(Delivered::new(acquired, batches.into_values())),
         ));
         Filling::Done
+    }
+
+    /// `None` if it may acquire records now. While other partitions renew their leases for the fetch, this one does too, or it
+    /// would always overtake them.
+    fn postpone(&mut self, lease: &Lease, state: &mut State) -> Option<Filling> {
+        if lease.covers(self.arrived) && (self.is_renewing || state.renewing == 0) {
+            return None;
+        }
+        if !self.is_renewing {
+            if state.renewing >= state.room() {
+                return Some(Filling::Done);
+            }
+            state.renewing += 1;
+            self.is_renewing = true;
+        }
+        Some(Filling::NeedsRenewal)
     }
 
     fn update(&self, change: impl FnOnce(&mut State)) {
@@ -233,7 +268,10 @@ impl Order {
 
 impl Drop for Order {
     fn drop(&mut self) {
-        self.update(|state| state.is_ready = true);
+        self.update(|state| {
+            state.renewing -= i64::from(self.is_renewing);
+            state.is_ready = true;
+        });
     }
 }
 
@@ -242,7 +280,6 @@ impl Delivered {
     fn new<'a>(
         mut acquired: Vec<Acquired>,
         batches: impl Iterator<Item = (&'a BatchHeader, &'a Bytes, Range<usize>)>,
-        renewal: Option<Renewal>,
     ) -> Delivered {
         acquired.sort_unstable_by_key(|it| it.offsets.start);
         let mut pieces = Vec::<(Bytes, Range<usize>)>::new();
@@ -273,11 +310,7 @@ impl Delivered {
             [only] => only.clone(),
             several => several.concat().into(),
         };
-        Delivered {
-            acquired,
-            batches,
-            renewal,
-        }
+        Delivered { acquired, batches }
     }
 }
 

@@ -14,7 +14,7 @@ use crate::response_memory::{Pool, ResponseHold, UNLEASED_BYTES};
 use crate::{invalid, wait_time, with_error, Answer, Coordinators, Session};
 use klamm_actors::share::{Delivered, Demand, Familiarity};
 use klamm_engine::share::{Holder, Wanted};
-use klamm_model::{ErrorCode, PartitionId, Refusal};
+use klamm_model::{BrokerId, ErrorCode, PartitionId, Refusal};
 use klamm_protocol::share_fetch::*;
 use klamm_protocol::Records;
 
@@ -107,6 +107,7 @@ impl Fetch<'_> {
             let mut codes = [data.error_code, data.acknowledge_error_code].into_iter();
             data.current_leader = codes
                 .find_map(|it| leader_after(&mut leaders, it, *id))
+                .filter(|_| !self.may_be_cut_off())
                 .unwrap_or_default();
             data.partition_index = id.partition;
         }
@@ -119,6 +120,11 @@ impl Fetch<'_> {
             node_endpoints: leaders.into_endpoints(),
             ..Default::default()
         })
+    }
+
+    /// Then this node's view of the leaders may be outdated.
+    fn may_be_cut_off(&self) -> bool {
+        self.coordinators.cluster.controller.active_broker() == BrokerId::NONE
     }
 
     /// Changes the session's partitions, and returns those to fetch from.
@@ -181,7 +187,7 @@ impl Fetch<'_> {
             acquired: 0,
         };
         let (demand, mut results) = (Demand::new(holder, wanted, bytes_max), Results::new());
-        for (id, familiarity) in partitions {
+        for &(id, familiarity) in &partitions {
             let right = require_topic(self.coordinators, session, id.topic_id);
             if let Err(refusal) = right.and_then(|()| {
                 self.coordinators
@@ -196,7 +202,15 @@ impl Fetch<'_> {
             .stopping()
             .run_until_cancelled(demand.wait(wait))
             .await;
-        results.extend(demand.close().await);
+        results.extend(demand.close());
+        if results.is_empty() && self.may_be_cut_off() {
+            // Otherwise clients would never look for a successor.
+            results.extend(
+                partitions
+                    .iter()
+                    .map(|(id, _)| (*id, Err(ErrorCode::NotLeaderOrFollower.into()))),
+            );
+        }
         let bytes = results
             .iter()
             .flat_map(|(_, it)| it)
@@ -236,9 +250,7 @@ fn check_request(request: &Request) -> Result<(), Refusal> {
 fn fill_in(data: &mut PartitionData, result: Result<Delivered, Refusal>) {
     use ErrorCode::*;
     match result {
-        Ok(Delivered {
-            acquired, batches, ..
-        }) => {
+        Ok(Delivered { acquired, batches }) => {
             data.records = Records(batches);
             data.acquired_records =
                 Vec::from_iter(acquired.into_iter().map(|it| AcquiredRecords {
