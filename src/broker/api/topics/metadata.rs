@@ -69,12 +69,16 @@ pub async fn answer(context: &ApiContext, mut request: Request, session: &Sessio
             topic.topic_authorized_operations = authorized_operations::of_topic(session, name);
         }
     }
+    let still_listed = match &*session.client_software() {
+        JAVA_CLIENT => BTreeSet::new(),
+        _ => lost,
+    };
     Response {
         cluster_authorized_operations: authorized_operations::of_cluster(
             session,
             request.include_cluster_authorized_operations,
         ),
-        brokers: brokers(&image, &lost, session),
+        brokers: brokers(&image, &still_listed, session.listener.name),
         cluster_id: context.cluster.id.0.clone(),
         controller_id: context.cluster.controller.active_broker(),
         topics,
@@ -82,18 +86,16 @@ pub async fn answer(context: &ApiContext, mut request: Request, session: &Sessio
     }
 }
 
-/// The active brokers, and for most clients those that have just failed.
+/// The active brokers, and those that have just failed.
 fn brokers(
     image: &MetadataImage,
     lost: &BTreeSet<BrokerId>,
-    session: &Session,
+    listener: &str,
 ) -> Vec<MetadataResponseBroker> {
-    let lists_lost = &*session.client_software() != JAVA_CLIENT;
     let brokers = image.brokers();
-    let brokers =
-        brokers.filter(|broker| !broker.is_fenced() || (lists_lost && lost.contains(&broker.id)));
+    let brokers = brokers.filter(|broker| !broker.is_fenced() || lost.contains(&broker.id));
     let brokers = brokers.filter_map(|broker| {
-        let endpoint = broker.endpoint(session.listener.name)?;
+        let endpoint = broker.endpoint(listener)?;
         Some(MetadataResponseBroker {
             node_id: broker.id,
             host: endpoint.host.clone(),
