@@ -13,6 +13,7 @@ mod tests;
 
 use std::io;
 use std::net::SocketAddr;
+use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -41,6 +42,10 @@ pub struct Sandbox {
     s3_account: Option<Arc<dyn S3Account>>,
     connect_timeout: Duration,
 }
+
+// Programs written against 0.3.0 may rely on these, which a trait object doesn't get by itself.
+impl UnwindSafe for Sandbox {}
+impl RefUnwindSafe for Sandbox {}
 
 impl Sandbox {
     /// Allows these directories, listening on loopback, and connecting to any address that isn't link-local.
