@@ -53,7 +53,7 @@ compare-transactions:
 
 # Share groups beside Kafka's, as a table; KLAMM_COMPARE_SCALE=0.3 for a shorter run
 compare-queues *STAGES:
-    benches/queues/run.sh {{STAGES}}
+    benches/write-section.sh docs/reference/performance.md queues benches/queues/run.sh {{STAGES}}
 
 # 100,000 partitions beside as many as Kafka manages, and a fourth node that joins, as a table
 compare-partitions *STAGES:
