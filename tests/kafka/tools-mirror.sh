@@ -18,7 +18,7 @@ start_kafka() {
     java -Xmx512M "${java_options[@]:1}" -cp "$kafka_lib/*" kafka.Kafka "$mirror/kafka/server.properties" \
         >"$mirror/kafka/log" 2>&1 &
     kafka_pid=$!
-    wait_until "$start_seconds_max" $kafka_pid "$mirror/kafka/log" listens "$kafka"
+    wait_until "$check_seconds_max" $kafka_pid "$mirror/kafka/log" listens "$kafka"
 }
 
 # start_mirror_maker: at its defaults, but that it looks for changes each second.
