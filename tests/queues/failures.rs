@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use klamm::client::{ProducerConfig, ProducerRecord};
+use klamm::client::{Client, ProducerConfig, ProducerRecord};
 use klamm::model::queue::AcknowledgeType::*;
 use klamm::model::BrokerId;
 use klamm::protocol::{api_versions, metadata};
@@ -12,6 +12,17 @@ use klamm_harness::wire::{greeting, Wire};
 use klamm_harness::{eventually, Cluster, WAIT_MAX};
 
 use crate::*;
+
+/// It starts at the first record, and has state but no members.
+async fn create_group(client: &Client, bootstrap: &str) {
+    run(
+        bootstrap,
+        "config set --group workers share.auto.offset.reset=earliest",
+    )
+    .unwrap();
+    let member = client.queue_consumer(GROUP, &[TOPIC]).await.unwrap();
+    member.close().await;
+}
 
 #[test]
 fn thousands_of_scattered_states_survive_a_crash_and_a_panic() {
@@ -240,17 +251,7 @@ async fn a_leader_that_is_cut_off_delivers_nothing_that_its_successor_has_confir
         .unwrap();
         cluster.await_in_sync(topic).await;
     }
-    run(
-        &bootstrap,
-        "config set --group workers share.auto.offset.reset=earliest",
-    )
-    .unwrap();
-    client
-        .queue_consumer(GROUP, &[TOPIC])
-        .await
-        .unwrap()
-        .close()
-        .await;
+    create_group(&client, &bootstrap).await;
     let [mut at_deposed, mut at_successor] =
         [1, 2].map(|id| Member::at(&cluster.node(BrokerId(id)).kafka));
     at_deposed.wire.append(TOPIC, &["first", "second"]);
@@ -302,17 +303,7 @@ async fn a_fetch_that_waits_in_vain_for_the_lease_uses_up_no_delivery() {
         )
         .unwrap();
     }
-    run(
-        &bootstrap,
-        "config set --group workers share.auto.offset.reset=earliest",
-    )
-    .unwrap();
-    client
-        .queue_consumer(GROUP, &[TOPIC])
-        .await
-        .unwrap()
-        .close()
-        .await;
+    create_group(&client, &bootstrap).await;
     let leader = cluster.node(BrokerId(1)).kafka.clone();
     let mut member = Member::at(&leader);
     member.wire.append(TOPIC, &["first"]);

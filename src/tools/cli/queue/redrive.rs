@@ -143,13 +143,17 @@ impl Redrive {
             Ok(None)
         };
         let (topic, partition) = match source() {
-_ if field("record.omitted").is_some() => return skip("it lacks its record"),
-Some(source) => source,
-None if self.skip_unknown => return skip("the group doesn't read that partition"),
-None => return Err(CliError::failed(format!(
-"stopped at {}, which the group doesn't read. If the topic was deleted, create it and start a worker; \
-                     or use --skip-unknown", name()))),
-};
+            _ if field("record.omitted").is_some() => return skip("it lacks its record"),
+            Some(source) => source,
+            None if self.skip_unknown => return skip("the group doesn't read that partition"),
+            None => {
+                let advice = "If the topic was deleted, create it and start a worker";
+                let cause = format!("stopped at {}, which the group doesn't read", name());
+                return Err(CliError::failed(format!(
+                    "{cause}. {advice}; or use --skip-unknown"
+                )));
+            }
+        };
         let own = letter.headers.iter();
         let own = Vec::from_iter(own.filter(|it| !it.key.starts_with(DEAD_LETTER_HEADER_PREFIX)));
         let record = ProducerRecord {
