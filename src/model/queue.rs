@@ -8,6 +8,8 @@ pub const DELAY_HEADER: &str = "klamm.delay.ms";
 pub const DEAD_LETTER_HEADER_PREFIX: &str = "__dlq.errors.";
 /// The group config that names the topic for dead letters.
 pub const DEAD_LETTER_TOPIC_CONFIG: &str = "errors.deadletterqueue.topic.name";
+/// The group config that says where a share group begins in a partition without a start offset.
+pub const OFFSET_RESET_CONFIG: &str = "share.auto.offset.reset";
 
 /// What a member says about a record that it holds. The numbers are Kafka's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

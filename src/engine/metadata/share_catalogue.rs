@@ -2,7 +2,7 @@
 
 use super::valid_value::{ConfigKind, Valid};
 use super::ConfigKey;
-use klamm_model::queue::DEAD_LETTER_TOPIC_CONFIG;
+use klamm_model::queue::{DEAD_LETTER_TOPIC_CONFIG, OFFSET_RESET_CONFIG};
 
 /// The topic config that lets share groups write dead letters to it.
 pub const TAKES_DEAD_LETTERS: &str = "errors.deadletterqueue.group.enable";
@@ -76,7 +76,7 @@ pub static BACKOFF: ConfigKey = ConfigKey {
     valid: Valid::AtLeast(0),
 };
 pub static OFFSET_RESET: ConfigKey = ConfigKey {
-    name: "share.auto.offset.reset",
+    name: OFFSET_RESET_CONFIG,
     kind: ConfigKind::String,
     default: "latest",
     broker_synonym: "",

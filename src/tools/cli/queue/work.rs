@@ -21,7 +21,7 @@ use crate::signals::stop_signal;
 use crate::suggest;
 use klamm_client::{AcknowledgeType, Admin, ClientError, ConfigScope, QueueConsumer, QueueRecord};
 use klamm_inspect::dead_letters;
-use klamm_model::queue::DEAD_LETTER_TOPIC_CONFIG;
+use klamm_model::queue::{DEAD_LETTER_TOPIC_CONFIG, OFFSET_RESET_CONFIG};
 use klamm_protocol::describe_configs::ConfigSource;
 use klamm_protocol::incremental_alter_configs::AlterConfigOp;
 
@@ -86,7 +86,7 @@ async fn configure(admin: &Admin, group: &str) -> Result<(), ClientError> {
     let current = admin.describe_configs_of(&scope).await?;
     let is_legal = |it: char| it.is_ascii_alphanumeric() || "._-".contains(it);
     let defaults = [
-        ("share.auto.offset.reset", "earliest".into()),
+        (OFFSET_RESET_CONFIG, "earliest".into()),
         ("share.isolation.level", "read_committed".into()),
         ("klamm.share.retry.backoff.ms", "1000".into()),
         (

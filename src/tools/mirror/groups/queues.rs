@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use klamm_client::{ConfigScope, GroupOffsets, Queue, QueuePartition, TopicPartition};
-use klamm_model::queue::DEAD_LETTER_TOPIC_CONFIG;
+use klamm_model::queue::{DEAD_LETTER_TOPIC_CONFIG, OFFSET_RESET_CONFIG};
 use klamm_model::{plural, ErrorCode, Offset};
 use klamm_protocol::describe_configs::SOURCE_DYNAMIC_GROUP_CONFIG;
 use klamm_protocol::incremental_alter_configs::AlterConfigOp;
@@ -15,8 +15,6 @@ use klamm_protocol::list_groups::ListedGroup;
 use super::{Committed, Ends, Group, Offsets};
 use crate::cluster::Cluster;
 use crate::{Error, GroupReport, Member, Report};
-
-const OFFSET_RESET: &str = "share.auto.offset.reset";
 
 type Configs = BTreeMap<String, String>;
 
@@ -108,7 +106,9 @@ pub(super) async fn observe(
     );
     let left_behind = unmirrored_dead_letters(source, &configs, ends).await;
     configs.retain(|name, _| !own_configs.contains_key(name));
-    let reset = own_configs.get(OFFSET_RESET).or(configs.get(OFFSET_RESET));
+    let reset = own_configs
+        .get(OFFSET_RESET_CONFIG)
+        .or(configs.get(OFFSET_RESET_CONFIG));
     let may_skip = reset.is_none_or(|it| it != "earliest");
     unstarted.retain(|it| may_skip && !own.contains_key(*it));
     let finished = |it: &QueuePartition| usize::try_from(ends[&key(it)] - it.start? - it.lag?).ok();
