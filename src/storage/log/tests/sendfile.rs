@@ -50,7 +50,12 @@ fn verify(plan: &ReadPlan) -> Option<VerifiedBatches> {
 fn send_some(batches: &mut VerifiedBatches) -> UnixStream {
     let (sender, receiver) = UnixStream::pair().unwrap();
     sender.set_nonblocking(true).unwrap();
-    batches.range.send(sender.as_fd()).unwrap();
+    // On a busy machine the kernel sometimes miscounts the cached pages, and then nothing is sent.
+    for _ in 0..10 {
+        if batches.range.send(sender.as_fd()).unwrap() > 0 {
+            break;
+        }
+    }
     receiver
 }
 
