@@ -20,6 +20,9 @@ use std::ops::Range;
 use std::os::fd::BorrowedFd;
 use std::os::unix::net::SocketAddr;
 use std::path::Path;
+use std::process::Command;
+
+use rustix::process::Signal;
 
 /// Direct I/O needs addresses, positions and sizes that are multiples of this.
 pub const DIRECT_ALIGNMENT: usize = 4 << 10;
@@ -129,6 +132,9 @@ pub trait Platform: Sync {
 
     /// Makes the calling thread yield the CPU to the other threads of the process, where threads have priorities.
     fn lower_thread_priority(&self) -> io::Result<()>;
+
+    /// Makes the kernel send a signal to the command's process when the thread that spawns it ends, even by SIGKILL.
+    fn signal_when_orphaned(&self, _command: &mut Command, _signal: Signal) {}
 
     /// The name of a process's program. `None` if there is no such process, or the system doesn't tell.
     fn process_name(&self, process_id: u32) -> Option<String>;

@@ -14,6 +14,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::FileExt;
 use std::os::unix::net::SocketAddr;
 use std::path::Path;
+use std::process::Command;
 
 use rustix::fs::{
     fadvise, fallocate, fcntl_getfl, fcntl_setfl, fstatfs, major, minor, open, renameat_with,
@@ -22,7 +23,7 @@ use rustix::fs::{
 };
 use rustix::io::{pread, preadv2, retry_on_intr, Errno, ReadWriteFlags};
 use rustix::net::sockopt::set_tcp_congestion;
-use rustix::process::nice;
+use rustix::process::{nice, Signal};
 
 use super::portable::Portable;
 use super::{Platform, DIRECT_ALIGNMENT};
@@ -156,6 +157,10 @@ impl Platform for Linux {
 
     fn is_only_user(&self, file: &File) -> bool {
         raw::can_lease(file)
+    }
+
+    fn signal_when_orphaned(&self, command: &mut Command, signal: Signal) {
+        raw::signal_when_orphaned(command, signal);
     }
 
     /// Drops the cache. Writing the same bytes again would not be enough: after a failed write, ext4 assumes that the

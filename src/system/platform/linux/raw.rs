@@ -4,6 +4,11 @@ use std::fs::File;
 use std::mem::MaybeUninit;
 use std::ops::Range;
 use std::os::fd::AsRawFd;
+use std::os::unix::process::CommandExt;
+use std::process::Command;
+
+use rustix::io::Errno;
+use rustix::process::{getpid, getppid, set_parent_process_death_signal, Signal};
 
 /// `libc` lacks these two. They are the same on x86-64 and ARM.
 const SYS_CACHESTAT: libc::c_long = 451;
@@ -50,4 +55,18 @@ pub fn advise_huge_pages(memory: &mut [MaybeUninit<u8>]) {
             libc::MADV_HUGEPAGE,
         )
     };
+}
+
+pub fn signal_when_orphaned(command: &mut Command, signal: Signal) {
+    let parent = getpid();
+    let subscribe = move || {
+        set_parent_process_death_signal(Some(signal))?;
+        // The parent may have been killed since the fork.
+        match getppid() == Some(parent) {
+            true => Ok(()),
+            false => Err(Errno::SRCH.into()),
+        }
+    };
+    // SAFETY: the closure only makes system calls. It neither allocates nor locks.
+    unsafe { command.pre_exec(subscribe) };
 }
