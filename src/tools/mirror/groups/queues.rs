@@ -13,7 +13,7 @@ use klamm_protocol::incremental_alter_configs::AlterConfigOp;
 use klamm_protocol::list_groups::ListedGroup;
 
 use super::{Committed, Ends, Group, Offsets};
-use crate::cluster::Cluster;
+use crate::cluster::{Bound, Cluster};
 use crate::{Error, GroupReport, Member, Report};
 
 type Configs = BTreeMap<String, String>;
@@ -82,20 +82,7 @@ pub(super) async fn observe(
     for drained in queue.partitions.iter_mut().filter(|it| it.lag == Some(0)) {
         drained.start = drained.start.map(|it| it.max(ends[&key(drained)]));
     }
-    let (mut source_offsets, mut unstarted) = (starts(&queue), Vec::new());
-    let listed = BTreeSet::from_iter(queue.partitions.iter().map(key));
-    let topics = BTreeSet::from_iter(listed.iter().map(|it| &it.0));
-    for (partition, end) in ends.iter().filter(|(it, _)| topics.contains(&it.0)) {
-        let first = firsts[partition];
-        match source_offsets.contains_key(partition) {
-            true => {}
-            // It is empty, or was added after the last member left. So the group has had none of its records.
-            false if first == *end || !listed.contains(partition) => {
-                _ = source_offsets.insert(partition.clone(), first)
-            }
-            false => unstarted.push(partition),
-        }
-    }
+    let (source_offsets, mut unstarted) = starts_and_unstarted(&queue, [firsts, ends]);
     // An equal start is set again, since a trial run may have finished records above it.
     let copied = source_offsets
         .iter()
@@ -111,7 +98,7 @@ pub(super) async fn observe(
         .or(configs.get(OFFSET_RESET_CONFIG));
     let may_skip = reset.is_none_or(|it| it != "earliest");
     unstarted.retain(|it| may_skip && !own.contains_key(*it));
-    let finished = |it: &QueuePartition| usize::try_from(ends[&key(it)] - it.start? - it.lag?).ok();
+
     let copy = QueueCopy {
         starts: copied
             .map(|(key, start)| ((key.0.to_string(), key.1), ends[key].min(*start)))
@@ -119,7 +106,7 @@ pub(super) async fn observe(
         dead_letter_topic: configs.remove(DEAD_LETTER_TOPIC_CONFIG),
         configs,
         unstarted: unstarted.len(),
-        repeated: queue.partitions.iter().filter_map(finished).sum(),
+        repeated: finished_above_starts(source, &queue).await?,
         left_behind,
     };
     Ok(Some(Group {
@@ -136,6 +123,41 @@ pub(super) async fn observe(
             ..GroupReport::default()
         },
     }))
+}
+
+/// Where the group continues in the partitions of its topics, and the partitions in which that isn't known.
+fn starts_and_unstarted<'a>(
+    queue: &Queue,
+    [firsts, ends]: [&'a Ends; 2],
+) -> (BTreeMap<TopicPartition, Offset>, Vec<&'a TopicPartition>) {
+    let (mut known, mut unstarted) = (starts(queue), Vec::new());
+    let listed = BTreeSet::from_iter(queue.partitions.iter().map(key));
+    let topics = BTreeSet::from_iter(listed.iter().map(|it| &it.0));
+    for (partition, end) in ends.iter().filter(|(it, _)| topics.contains(&it.0)) {
+        let first = firsts[partition];
+        match known.contains_key(partition) {
+            true => {}
+            // It is empty, or was added after the last member left. So the group has had none of its records.
+            false if first == *end || !listed.contains(partition) => {
+                _ = known.insert(partition.clone(), first)
+            }
+            false => unstarted.push(partition),
+        }
+    }
+    (known, unstarted)
+}
+
+/// At least the number of finished offsets above the starts. For that, the ends must be newer than the lags.
+async fn finished_above_starts(source: &Cluster, queue: &Queue) -> Result<usize, Error> {
+    let unfinished = queue.partitions.iter().filter(|it| it.lag != Some(0));
+    let accounted =
+        BTreeMap::from_iter(unfinished.filter_map(|it| Some((key(it), it.start? + it.lag?))));
+    let ends = source
+        .offsets(&Vec::from_iter(accounted.keys().cloned()), Bound::End)
+        .await;
+    let finished =
+        |(partition, offset)| Ok(usize::try_from(ends.of(&partition)? - offset).unwrap_or(0));
+    accounted.into_iter().map(finished).sum()
 }
 
 async fn unmirrored_dead_letters(
