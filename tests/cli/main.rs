@@ -16,6 +16,7 @@ mod access;
 mod cluster;
 mod config;
 mod consume;
+mod dev;
 mod errors;
 mod escaping;
 mod export;

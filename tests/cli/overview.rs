@@ -1,6 +1,8 @@
 //! The commands that tell how a cluster is doing: lists with sizes and lags, `top`, and the help around them.
 
 use std::fs;
+use std::io::{Read, Write};
+use std::process::{Command, Stdio};
 
 use klamm_harness::eventually;
 use serde_json::json;
@@ -134,6 +136,32 @@ fn live_views_fit_the_terminal() {
             "{screen}"
         );
     }
+}
+
+#[test]
+fn q_ends_top_and_restores_the_terminal() {
+    let dir = data_dir();
+    let broker = Broker::start(dir.path());
+    let script = r#"mode=$(stty -g) && "$KLAMM" top && [ "$(stty -g)" = "$mode" ]"#;
+    let mut terminal = Command::new("script");
+    terminal
+        .args(["--quiet", "--return", "--command", script, "/dev/null"])
+        .env("KLAMM", klamm_harness::binary::path())
+        .env("KLAMM_BOOTSTRAP", &broker.address);
+    let mut terminal = terminal
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+    terminal
+        .stdout
+        .as_mut()
+        .unwrap()
+        .read_exact(&mut [0])
+        .unwrap();
+    terminal.stdin.as_mut().unwrap().write_all(b"xq").unwrap();
+    eventually("top ends", || terminal.try_wait().unwrap().is_some());
+    assert!(terminal.wait().unwrap().success());
 }
 
 #[test]

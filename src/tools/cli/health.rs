@@ -39,10 +39,16 @@ pub async fn run(args: Args) -> Result<(), CliError> {
         tls: (http.tls == TlsMode::Required).then(ClientTls::unverified),
         ..Endpoint::default()
     };
+    check(&endpoint).await?;
+    print("ready")
+}
+
+/// Fails with the reason unless the broker is ready.
+pub async fn check(endpoint: &Endpoint) -> Result<(), CliError> {
     let response = endpoint.send(Request::get(&["health", "ready"], "")).await;
     let response = response.map_err(|error| CliError::failed(error.to_string()))?;
     match (response.success(), serde_json::from_str(response.text())) {
-        (Ok(()), _) => print("ready"),
+        (Ok(()), _) => Ok(()),
         (Err(_), Ok(NotReady { reason })) => Err(CliError::failed(format!("not ready: {reason}"))),
         (Err(error), Err(_)) => Err(CliError::failed(error.to_string())),
     }

@@ -15,11 +15,13 @@ mod completions;
 mod config;
 mod connect;
 mod consume;
+mod dev;
 mod elect;
 #[cfg(feature = "chaos")]
 mod fault;
 mod group;
 mod health;
+mod keyboard;
 mod lines;
 mod log;
 mod man;
@@ -68,6 +70,7 @@ struct Cli {
 enum Command {
     /// Run a broker
     Server(server::Args),
+    Dev(dev::Args),
     /// Check a config file, and change the settings of running brokers and of groups
     #[command(subcommand)]
     Config(config::Command),
@@ -140,15 +143,13 @@ enum Command {
 
 /// Parses the process's arguments, runs the command and returns its exit code.
 pub fn main() -> ExitCode {
-    match run(parse_arguments::<Cli>().command) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => error.report(),
-    }
+    run(parse_arguments::<Cli>().command).unwrap_or_else(CliError::report)
 }
 
-fn run(command: Command) -> Result<(), CliError> {
+fn run(command: Command) -> Result<ExitCode, CliError> {
     match command {
         Command::Server(args) => server::run(args),
+        Command::Dev(args) => return block_on(dev::run(args)),
         Command::Config(command) => config::run(command),
         Command::Health(args) => block_on(health::run(args)),
         Command::Topic(command) => block_on(topic::run(command)),
@@ -178,7 +179,8 @@ fn run(command: Command) -> Result<(), CliError> {
         Command::Man(args) => man::run(args),
         #[cfg(feature = "chaos")]
         Command::Fault(command) => block_on(fault::run(command)),
-    }
+    }?;
+    Ok(ExitCode::SUCCESS)
 }
 
 #[cfg(test)]

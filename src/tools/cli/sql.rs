@@ -34,7 +34,7 @@ pub fn run(args: Args) -> Result<(), CliError> {
     };
     Err(match error.kind() {
         ErrorKind::NotFound => CliError::failed(format!(
-            "can't find {}. In a checkout, build it with `cargo build{profile} -p klamm-sql`",
+            "can't find {}. The archive and the .deb have it. In a checkout, build it with `cargo build{profile} -p klamm-sql`",
             program.display()
         )),
         _ => CliError::io(format!("can't start {}", program.display()), error),

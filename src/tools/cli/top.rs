@@ -17,6 +17,7 @@ use crate::choices::duration;
 use crate::connection::Bootstrap;
 use crate::consume::until_ctrl_c;
 use crate::error::CliError;
+use crate::keyboard::quit_key;
 use crate::output::{or_dash, size, thousands, Stdout, Table, Text};
 
 /// The rows of each table in a file or a pipe.
@@ -26,7 +27,7 @@ const ROWS_MAX: u8 = 100;
 /// Names are cut so that the numbers beside them stay on the screen, but not below this length.
 const NAME_CHARS_MIN: usize = 12;
 
-/// Show the cluster's throughput, the lag of its groups and its busiest actors, until Ctrl-C
+/// Show the cluster's throughput, the lag of its groups and its busiest actors, until q or Ctrl-C
 ///
 /// Traffic is the mean of the last five seconds. The tables have as many rows as the terminal has room for.
 #[derive(Debug, clap::Args)]
@@ -51,7 +52,12 @@ struct View {
 }
 
 pub async fn run(args: Args) -> Result<(), CliError> {
-    until_ctrl_c(!args.once, show(&args)).await
+    // In a pipe, the keys may be meant for a pager.
+    let reads_keys = !args.once && Stdout::open()?.is_terminal();
+    tokio::select! {
+        shown = until_ctrl_c(!args.once, show(&args)) => shown,
+        () = quit_key(), if reads_keys => Ok(()),
+    }
 }
 
 async fn show(args: &Args) -> Result<(), CliError> {

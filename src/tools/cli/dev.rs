@@ -1,0 +1,94 @@
+//! `klamm dev`: a temporary broker or cluster, whose nodes are child processes.
+
+mod cluster;
+mod control;
+mod directory;
+mod lifetime;
+mod node;
+mod port;
+mod settings;
+
+use std::ffi::OsString;
+use std::process::{Command, ExitCode};
+
+use klamm_dev::Addresses;
+use klamm_model::plural;
+
+use crate::error::CliError;
+use crate::output::{print_text, print_with, Format, Output, Text};
+use cluster::Cluster;
+use control::Control;
+use lifetime::Lifetime;
+
+/// Run a temporary broker or cluster on free ports, for tests and trials
+///
+/// It prints its addresses, and runs until Ctrl-C or until its parent process ends. Then all its data is removed.
+///
+/// `klamm dev -- COMMAND` instead runs the command with the addresses in KAFKA_BOOTSTRAP_SERVERS, SCHEMA_REGISTRY_URL and
+/// KLAMM_BOOTSTRAP, and exits with its code. The actions work on the running cluster that KLAMM_DEV names.
+#[derive(Debug, clap::Args)]
+#[command(
+    args_conflicts_with_subcommands = true,
+    subcommand_value_name = "ACTION",
+    subcommand_help_heading = "Actions"
+)]
+pub struct Args {
+    #[command(subcommand)]
+    action: Option<control::Action>,
+    /// Number of nodes, up to 9
+    #[arg(short, long, default_value_t = 1, value_name = "COUNT", value_parser = clap::value_parser!(i32).range(1..=9))]
+    nodes: i32,
+    /// Set a key of the config file on all nodes, such as topics.num_partitions=3; repeatable
+    #[arg(short, long, value_name = "KEY=VALUE", value_parser = settings::parse)]
+    set: Vec<(String, String)>,
+    #[command(flatten)]
+    output: Output,
+    /// The command to run, and its arguments
+    #[arg(last = true, conflicts_with = "output")]
+    command: Vec<OsString>,
+}
+
+pub async fn run(args: Args) -> Result<ExitCode, CliError> {
+    if let Some(action) = args.action {
+        return control::request(&action).await.map(|()| ExitCode::SUCCESS);
+    }
+    let mut lifetime =
+        Lifetime::new().map_err(|error| CliError::io("can't handle signals", error))?;
+    let control = Control::bind().await.map_err(port::unavailable)?;
+    let mut cluster = tokio::select! {
+        cluster = Cluster::start(args.nodes, &args.set) => cluster?,
+        _ = lifetime.next_stop() => return Err(CliError::Interrupted),
+    };
+    let addresses = cluster.addresses(control.address);
+    let session = async {
+        if let [program, arguments @ ..] = &args.command[..] {
+            return lifetime
+                .run(addresses.apply_to(Command::new(program).args(arguments)))
+                .await;
+        }
+        match args.output.output {
+            Format::Table => print_text(&shell_script(&addresses))?,
+            // On one line, so that a program knows when it has all of it.
+            Format::Json => print_with(|out| out.json(&addresses))?,
+        }
+        lifetime.next_stop().await;
+        Ok(ExitCode::SUCCESS)
+    };
+    tokio::select! {
+        outcome = session => outcome,
+        never = control.serve(&mut cluster) => match never {},
+    }
+}
+
+/// For pasting into another terminal. The comment is its last line.
+fn shell_script(addresses: &Addresses) -> Text {
+    let export =
+        |(name, value): (_, &String)| format!("export {name}='{}'", value.replace('\'', r"'\''"));
+    let mut text = Text::from_iter(addresses.environment.iter().map(export));
+    text.push(format!(
+        "# Running {} until Ctrl-C. The console is at {}/console/",
+        plural(addresses.nodes.len(), "node"),
+        addresses.registry_url
+    ));
+    text
+}

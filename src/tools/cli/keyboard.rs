@@ -1,0 +1,57 @@
+//! Single keys from the terminal, for views that fill the screen.
+
+use std::future::pending;
+use std::io::{self, stdin, Read};
+use std::os::fd::AsFd;
+
+use rustix::process::getpgrp;
+use rustix::termios::{tcgetattr, tcgetpgrp, tcsetattr, LocalModes, OptionalActions, Termios};
+use tokio::signal::unix::{signal, SignalKind};
+use tokio::task::spawn_blocking;
+
+/// Whether this process gets the terminal's keys and signals.
+pub fn is_in_foreground(terminal: impl AsFd) -> bool {
+    tcgetpgrp(terminal) == Ok(getpgrp())
+}
+
+/// Waits until the user presses `q`. Without a terminal on stdin, it never returns.
+pub async fn quit_key() {
+    if !is_in_foreground(stdin()) || read_until_quit().await.is_err() {
+        pending().await
+    }
+}
+
+async fn read_until_quit() -> io::Result<()> {
+    let mut continued = signal(SignalKind::from_raw(rustix::process::Signal::CONT.as_raw()))?;
+    // Its default action wouldn't restore the terminal.
+    let mut terminated = signal(SignalKind::terminate())?;
+    let saved = SavedMode(tcgetattr(stdin())?);
+    let mut single_keys = saved.0.clone();
+    single_keys.local_modes -= LocalModes::ICANON | LocalModes::ECHO;
+    let mut pressed = spawn_blocking(|| {
+        stdin()
+            .lock()
+            .bytes()
+            .map_while(Result::ok)
+            .any(|key| b"qQ".contains(&key))
+    });
+    loop {
+        tcsetattr(stdin(), OptionalActions::Now, &single_keys)?;
+        tokio::select! {
+            // After Ctrl-Z, the shell has set its own mode.
+            _ = continued.recv() => {}
+            _ = terminated.recv() => return Ok(()),
+            _ = &mut pressed => return Ok(()),
+        }
+    }
+}
+
+/// Dropping it restores the terminal.
+struct SavedMode(Termios);
+
+impl Drop for SavedMode {
+    fn drop(&mut self) {
+        // If this fails, the terminal is gone.
+        _ = tcsetattr(stdin(), OptionalActions::Now, &self.0);
+    }
+}
