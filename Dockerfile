@@ -1,13 +1,16 @@
-# The broker and its command line, without a shell. See docs/operating/containers.md.
+# The broker, its command line and the SQL engine, without a shell. See docs/operating/containers.md.
 #
 #   docker build --tag klamm .
 
-# Both stages have the same release of Debian, since the binary links to its C library.
+# Both stages have the same release of Debian, since the binaries link to its C library.
 FROM rust:1.95-bookworm AS build
 WORKDIR /src
 COPY . .
 RUN cargo build --locked --profile dist --bin klamm \
-    && install -D target/dist/klamm out/usr/local/bin/klamm \
+    && cargo build --locked --profile dist --package klamm-sql \
+    && install -D -t out/usr/local/bin target/dist/klamm target/dist/klamm-sql \
+    && packaging/licenses.py "$(rustc --print host-tuple)" klamm klamm-sql >THIRD-PARTY-LICENSES \
+    && install -D -m 644 -t out/usr/share/doc/klamm LICENSE THIRD-PARTY-LICENSES \
     && install -D -m 644 packaging/container.toml out/etc/klamm/klamm.toml \
     && mkdir volume \
     && rm -r target

@@ -178,6 +178,10 @@ chaos-sql MINUTES='60' SEED='1':
 package:
     packaging/build.sh
 
+# Archives, .debs and wheels for x86-64 and ARM64 that run on any Linux with glibc 2.28, in target/release-files
+release *ARGS:
+    packaging/release.sh {{ARGS}}
+
 # The Dockerfile, the Compose files and the Helm chart, with real nodes in namespaces; needs root and micromamba
 containers *ARGS:
     tests/containers/run.sh {{ARGS}}

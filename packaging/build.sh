@@ -3,7 +3,8 @@
 #
 #   packaging/build.sh [DIRECTORY [KLAMM [KLAMM_SQL]]]     default: target/package, and new builds with the profile dist
 #
-# makes klamm-VERSION-MACHINE.tar.gz and, where there is dpkg-dev, klamm_VERSION_ARCHITECTURE.deb.
+# makes klamm-VERSION-MACHINE.tar.gz and, where there is dpkg, klamm_VERSION_ARCHITECTURE.deb. For another machine's
+# binaries, release.sh sets KLAMM_TARGET to their Rust target, and KLAMM_EMULATOR to the command that runs them.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -13,8 +14,11 @@ klamm=${2:-${CARGO_TARGET_DIR:-target}/dist/klamm}
 klamm_sql=${3:-${CARGO_TARGET_DIR:-target}/dist/klamm-sql}
 # Built separately, or the broker's dependencies would get the features that DataFusion turns on.
 [ -n "${3:-}" ] || cargo build --profile dist --package klamm-sql
-version=$("$klamm" --version | cut -d ' ' -f 2)
-name=klamm-$version-$(uname -m)
+target=${KLAMM_TARGET:-$(rustc --print host-tuple)}
+read -ra run_klamm <<<"${KLAMM_EMULATOR:-}"
+run_klamm+=("$klamm")
+version=$("${run_klamm[@]}" --version | cut -d ' ' -f 2)
+name=klamm-$version-${target%%-*}
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 mkdir -p "$output"
@@ -27,12 +31,14 @@ install -D -m 644 -t "$root/usr/lib/systemd/system" packaging/*.service
 install -D -m 644 /dev/null "$root/usr/share/bash-completion/completions/klamm"
 install -D -m 644 /dev/null "$root/usr/share/zsh/vendor-completions/_klamm"
 install -D -m 644 /dev/null "$root/usr/share/fish/vendor_completions.d/klamm.fish"
-"$klamm" completions bash >"$root/usr/share/bash-completion/completions/klamm"
-"$klamm" completions zsh >"$root/usr/share/zsh/vendor-completions/_klamm"
-"$klamm" completions fish >"$root/usr/share/fish/vendor_completions.d/klamm.fish"
-"$klamm" man "$root/usr/share/man/man1"
+"${run_klamm[@]}" completions bash >"$root/usr/share/bash-completion/completions/klamm"
+"${run_klamm[@]}" completions zsh >"$root/usr/share/zsh/vendor-completions/_klamm"
+"${run_klamm[@]}" completions fish >"$root/usr/share/fish/vendor_completions.d/klamm.fish"
+"${run_klamm[@]}" man "$root/usr/share/man/man1"
 gzip -9n "$root"/usr/share/man/man1/*
-install -D -m 644 -t "$root/usr/share/doc/klamm" README.md LICENSE packaging/grafana.json
+packaging/licenses.py "$target" klamm klamm-sql >"$work/THIRD-PARTY-LICENSES"
+documents=(README.md LICENSE "$work/THIRD-PARTY-LICENSES" packaging/grafana.json)
+install -D -m 644 -t "$root/usr/share/doc/klamm" "${documents[@]}"
 cp -r docs "$root/usr/share/doc/klamm"
 install -D -m 644 /dev/null "$root/etc/klamm/klamm.toml"
 sed 's|^data_dir = "./data"$|data_dir = "/var/lib/klamm"|' config/klamm.toml >"$root/etc/klamm/klamm.toml"
@@ -40,22 +46,27 @@ grep -q '^data_dir = "/var/lib/klamm"$' "$root/etc/klamm/klamm.toml"
 
 # The archive can be unpacked anywhere: its config uses a relative data directory.
 mkdir "$work/$name"
-cp -r "$root"/usr/bin/* "$root/usr/share/man" packaging/*.service LICENSE README.md config docs packaging/grafana.json "$work/$name"
+cp -r "$root"/usr/bin/* "$root/usr/share/man" packaging/*.service "${documents[@]}" config docs "$work/$name"
 mkdir "$work/$name/completions"
 find "$root/usr/share" -path '*completions*' -type f -exec cp -t "$work/$name/completions" {} +
 mv "$work/$name/completions/klamm" "$work/$name/completions/klamm.bash"
 tar -C "$work" --owner=0 --group=0 -czf "$output/$name.tar.gz" "$name"
 echo "$output/$name.tar.gz"
 
-if ! command -v dpkg-shlibdeps >/dev/null; then
-    echo 'no .deb: there is no dpkg-shlibdeps, which is in the package dpkg-dev'
+if ! command -v dpkg-deb >/dev/null; then
+    echo 'no .deb: there is no dpkg-deb'
     exit
 fi
-architecture=$(dpkg --print-architecture)
+case $target in
+x86_64-*) architecture=amd64 ;;
+aarch64-*) architecture=arm64 ;;
+*) architecture=$(dpkg --print-architecture) ;;
+esac
 install -d "$root/DEBIAN"
-# The packages of the libraries that the binaries link, with their versions. The tool needs a debian/control.
-install -D -m 644 /dev/null "$work/debian/control"
-libraries=$(cd "$work" && dpkg-shlibdeps -O "$root"/usr/bin/*)
+# dpkg-shlibdeps would ask for this machine's glibc, even if the binaries run on an older one.
+linked=$(readelf --version-info "$root"/usr/bin/*)
+libraries="libc6 (>= $(grep -o 'GLIBC_[0-9][0-9.]*' <<<"$linked" | cut -d _ -f 2 | sort -V | tail -n 1))"
+[[ $linked != *libgcc_s* ]] || libraries+=', libgcc-s1 | libgcc1'
 install -m 755 packaging/postinst packaging/prerm "$root/DEBIAN"
 echo /etc/klamm/klamm.toml >"$root/DEBIAN/conffiles"
 cat >"$root/DEBIAN/control" <<END
@@ -63,7 +74,7 @@ Package: klamm
 Version: $version
 Architecture: $architecture
 Maintainer: The Klamm developers <klamm@localhost>
-Depends: ${libraries#shlibs:Depends=}, adduser, procps, tzdata
+Depends: $libraries, adduser, procps, tzdata
 Recommends: ca-certificates
 Section: database
 Priority: optional

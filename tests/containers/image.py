@@ -1,5 +1,5 @@
-"""Follows the Dockerfile, with two stand-ins: `cargo` copies the binary under test, and the base image has only the
-libraries that the real one has too."""
+"""Follows the Dockerfile, with two stand-ins: `cargo build` copies the binary under test, or echo as klamm-sql, and the
+base image has only the libraries that the real one has too."""
 
 import fnmatch
 import json
@@ -14,9 +14,13 @@ BASE_LIBRARIES = re.compile(r"ld-linux.*|lib(c|m|dl|rt|pthread|gcc_s|stdc\+\+)\.
 BASE_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 CARGO = """#!/bin/sh -e
+[ "$1" = build ] || exec echo '{"packages": []}'
 profile=$(echo "$*" | sed 's/.*--profile \\([a-z]*\\).*/\\1/')
 grep -qxF "[profile.$profile]" Cargo.toml
-install -D "$KLAMM_BINARY" "target/$profile/klamm"
+case $* in
+*klamm-sql) install -D /bin/echo "target/$profile/klamm-sql" ;;
+*) install -D "$KLAMM_BINARY" "target/$profile/klamm" ;;
+esac
 """
 
 
@@ -56,6 +60,7 @@ class Image:
         self.stages = {}
         (directory / "cargo").write_text(CARGO)
         (directory / "cargo").chmod(0o755)
+        (directory / "rustc").symlink_to("/bin/true")
         for keyword, text in instructions():
             match keyword, text.split():
                 case "FROM", [_, *name]:

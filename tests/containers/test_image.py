@@ -53,6 +53,8 @@ def test_clients_on_the_host_use_a_container_whose_data_outlives_it(network, hos
     check_native(host, "127.0.0.1:7070", written)
     check_registry(host, "127.0.0.1:8081")
     assert next(iter(written)) in container.execute("klamm", "topic", "list").stdout
+    assert container.execute("klamm", "sql", "serve").stdout.strip() == "serve"
+    assert "Rust's standard library" in image.path("/usr/share/doc/klamm/THIRD-PARTY-LICENSES").read_text()
 
     # The default of `docker stop`.
     container.stop(grace_seconds=10)

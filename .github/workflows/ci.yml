@@ -1,0 +1,111 @@
+# Runs the gate on every change. For a tag, it then builds the release's files as artifacts of the run. It publishes nothing.
+name: CI
+
+on:
+  push:
+    branches: [main]
+    tags: ["v*"]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+env:
+  RUSTUP_TOOLCHAIN: 1.95.0
+
+jobs:
+  gate:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 150
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # The upgrade tests build earlier releases.
+          fetch-depth: 0
+          persist-credentials: false
+      - name: Check that the tag names the version
+        if: github.ref_type == 'tag'
+        run: grep -xF "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
+      - name: Make room for the builds
+        run: sudo rm -rf /usr/local/lib/android /usr/local/.ghcup /usr/share/dotnet
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.11"
+      - uses: mamba-org/setup-micromamba@v2
+      - name: Run the gate as root, which the tests of disks and containers need
+        run: |
+          sudo apt-get update
+          sudo env "PATH=$PATH" "RUSTUP_HOME=$HOME/.rustup" "RUSTUP_TOOLCHAIN=$RUSTUP_TOOLCHAIN" .ci/run
+
+  linux:
+    if: github.ref_type == 'tag'
+    needs: gate
+    strategy:
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    steps:
+      - uses: actions/checkout@v5
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - run: packaging/release.sh "$(uname -m)"
+      - run: tests/python/run.sh target/release-files/*.whl
+      - uses: actions/upload-artifact@v5
+        with:
+          name: linux-${{ runner.arch }}
+          path: target/release-files
+
+  macos:
+    if: github.ref_type == 'tag'
+    needs: gate
+    strategy:
+      matrix:
+        runner: [macos-15, macos-15-intel]
+    runs-on: ${{ matrix.runner }}
+    steps:
+      - uses: actions/checkout@v5
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - run: cargo build --locked --profile dist --bin klamm
+      - run: cargo build --locked --profile dist --package klamm-sql
+      - run: target/dist/klamm dev -- target/dist/klamm topic create greetings
+      - name: Pack the binaries
+        run: |
+          name=klamm-${GITHUB_REF_NAME#v}-macos-$(uname -m)
+          mkdir "$name"
+          cp -R target/dist/{klamm,klamm-sql} LICENSE README.md config docs "$name"
+          packaging/licenses.py "$(rustc --print host-tuple)" klamm klamm-sql >"$name/THIRD-PARTY-LICENSES"
+          tar -czf "$name.tar.gz" "$name"
+          shasum -a 256 "$name.tar.gz" >SHA256SUMS
+      - uses: actions/upload-artifact@v5
+        with:
+          name: macos-${{ runner.arch }}
+          path: |
+            klamm-*.tar.gz
+            SHA256SUMS
+
+  image:
+    if: github.ref_type == 'tag'
+    needs: gate
+    strategy:
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    steps:
+      - uses: actions/checkout@v5
+      - name: Build, try and save the image
+        run: |
+          image=klamm:${GITHUB_REF_NAME#v}
+          docker build --tag "$image" .
+          docker run --rm "$image" dev -- klamm sql 'SELECT 1'
+          docker save --output klamm-image.tar "$image"
+          sha256sum klamm-image.tar >SHA256SUMS
+      - uses: actions/upload-artifact@v5
+        with:
+          name: image-${{ runner.arch }}
+          path: |
+            klamm-image.tar
+            SHA256SUMS

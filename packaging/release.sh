@@ -1,0 +1,94 @@
+#!/usr/bin/env bash
+# Builds a release for any Linux with glibc 2.28: an archive, a .deb and a Python wheel for each machine, and SHA256SUMS.
+#
+#   packaging/release.sh [--wheel] [MACHINE…]     x86_64 or aarch64; by default both
+#
+# --wheel builds only the wheel, by default for this machine. The files go to target/release-files. Zig and maturin are
+# installed in the user's cache directory.
+set -euo pipefail
+script=$(realpath "$0")
+cd "$(dirname "$script")/.."
+# shellcheck source=tests/kafka/cache.sh
+. tests/kafka/cache.sh
+
+glibc=2.28
+target_dir=$(realpath -m "${CARGO_TARGET_DIR:-target}")
+output=$target_dir/release-files
+
+usage() {
+    sed -n '2,/^set /{/^set /d;s/^# \{0,1\}//;p}' "$script"
+    exit "$1"
+}
+
+fail() {
+    echo "release: $*" >&2
+    exit 1
+}
+
+install_tools() {
+    python3 -m venv "$1" && "$1/bin/pip" install --disable-pip-version-check -r packaging/requirements.txt
+}
+
+# select_machine MACHINE: sets triple, and emulator if this machine needs one to run its programs.
+select_machine() {
+    triple=$1-unknown-linux-gnu emulator=
+    [ "$1" = "$(uname -m)" ] || emulator="qemu-$1 -L /usr/$1-linux-gnu"
+}
+
+# check_requirements MACHINE: so that the build doesn't fail after hours.
+check_requirements() {
+    [ -d "$(rustc --print target-libdir --target "$triple")" ] || fail "run this first: rustup target add $triple"
+    ! $only_wheel || return 0
+    ! reason=$(lacks dpkg-deb readelf) || fail "$reason"
+    if [ -n "$emulator" ] && ! { command -v "qemu-$1" >/dev/null && [ -d "/usr/$1-linux-gnu/lib" ]; }; then
+        fail "running $1 programs needs Debian's qemu-user, and libc6-arm64-cross or libc6-amd64-cross"
+    fi
+}
+
+# This compiles klamm. maturin fails if it needs a newer glibc.
+build_wheel() (
+    packaging/licenses.py "$triple" klamm >src/python/THIRD-PARTY-LICENSES
+    cd src/python
+    maturin build --zig --compatibility "manylinux_${glibc/./_}" --target "$triple" --target-dir "$target_dir" --out "$output"
+)
+
+build_packages() {
+    # In a directory of its own, since Cargo would compile the shared dependencies again for each tool's linker.
+    CARGO_PROFILE_DIST_STRIP=symbols cargo zigbuild --locked --profile dist --package klamm-sql \
+        --target "$triple.$glibc" --target-dir "$target_dir/sql"
+    KLAMM_TARGET=$triple KLAMM_EMULATOR=$emulator \
+        packaging/build.sh "$output" "$target_dir/$triple/dist/klamm" "$target_dir/sql/$triple/dist/klamm-sql"
+}
+
+only_wheel=false machines=()
+for argument; do
+    case ${argument,,} in
+    --wheel) only_wheel=true ;;
+    x86_64 | x86-64 | amd64) machines+=(x86_64) ;;
+    aarch64 | arm64) machines+=(aarch64) ;;
+    -h | --help) usage 0 ;;
+    *) usage 2 >&2 ;;
+    esac
+done
+if [ ${#machines[@]} = 0 ]; then
+    $only_wheel && machines=("$(uname -m)") || machines=(x86_64 aarch64)
+fi
+
+! reason=$(lacks cargo || python_lacks) || fail "$reason"
+for machine in "${machines[@]}"; do
+    select_machine "$machine"
+    check_requirements "$machine"
+done
+tools=$(python3 -VV | cached release-tools - packaging/requirements.txt)
+fill_once "$tools" install_tools
+PATH=$tools/bin:$PATH
+
+# The checksums must not vouch for the files of an earlier build.
+rm -rf "$output"
+for machine in "${machines[@]}"; do
+    select_machine "$machine"
+    build_wheel
+    $only_wheel || build_packages
+done
+cd "$output"
+sha256sum -- klamm* | tee SHA256SUMS
