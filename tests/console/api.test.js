@@ -50,7 +50,9 @@ test('a port that is open for metrics serves no records, and a read-only console
 
   const node = await startNode(t, { 'listeners.http.console': 'read_only' });
   await node.run('klamm topic create a; echo 1 | klamm produce a');
-  assert.equal((await node.request('/api/v1/topic/delete', { body: { name: 'a' } })).status, 403);
+  for (const path of ['/topic/delete', '/topic/empty', '/subject/delete', '/settings/alter', '/connector/create', '/connector/alter']) {
+    assert.equal((await node.request(`/api/v1${path}`, { body: { name: 'a' } })).status, 403, path);
+  }
   assert.equal((await node.api('/records/search', { topic: 'a' })).records.length, 1);
 });
 
@@ -106,6 +108,10 @@ test("every node applies the caller's ACLs, and the audit names the caller", asy
     ['/group/reset', { name: 'hidden-group', to: 'end' }], ['/cluster/elect', {}], ['/acl/add', acl],
     ['/user/create', { name: 'bob', password: 'secret-2' }], ['/quota/set', { whom: { user: 'ana' }, kind: 'produce', limit: '1' }],
     ['/subject/register', { name: 'hidden-value', format: 'AVRO', schema: '"int"' }], ['/connector/control', { name: 'a', action: 'pause' }],
+    ['/plugins'], ['/plugin?name=FileStreamSource'], ['/connector/create', { name: 'a', config: {} }], ['/connector/alter', { name: 'a', config: {} }],
+    ['/settings'], ['/settings/alter', { settings: { 'log.segment.bytes': '64MiB' } }], ['/settings/alter', { node: 2, defaults: ['log.segment.bytes'] }],
+    ['/topic/empty', { name: 'open' }], ['/subject/delete', { name: 'hidden-value' }], ['/records/csv', { topic: 'hidden' }],
+    ['/group/reset', { name: 'hidden-group', topic: 'open', partition: 0, to: 'end' }],
   ]) {
     const answer = await node.request(`/api/v1${path}`, { body, headers: ana });
     assert.equal(answer.status, 403, `${path}: ${JSON.stringify(answer.body)}`);
@@ -251,6 +257,11 @@ test("each change's command does the same", async (t) => {
   await byCommand('/subject/register', { name: 's', format: 'PROTOBUF', schema: 'syntax = "proto3";\nmessage A {}' });
   const items = async (path) => (await node.api(path)).items;
   assert.deepEqual([await items('/acls'), await items('/quotas'), (await items('/subjects'))[0].format], [[acl], [quota], 'PROTOBUF']);
+  await byCommand('/settings/alter', { settings: { 'log.retention.ms': '1h' } });
+  await byCommand('/subject/delete', { name: 's', version: 1 });
+  await byCommand('/topic/empty', { name: 't' });
+  const retention = (await node.api('/settings')).find((it) => it.name === 'log.retention.ms').value;
+  assert.deepEqual([retention, await items('/subjects'), await node.run('klamm consume t')], ['3600000', [], '']);
   await byCommand('/acl/remove', acl);
   await byCommand('/quota/set', { ...quota, limit: null });
   await byCommand('/group/delete', { name });

@@ -1,16 +1,20 @@
-//! Lists and controls connectors, through Connect's REST API.
+//! Lists, configures and controls connectors, through Connect's REST API.
 
 use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 
-use super::values::Nothing;
+use super::values::{Named, Nothing};
 use crate::call::{Call, Changed};
-use crate::error::Result;
+use crate::error::{ApiError, Result};
 use klamm_inspect::commands::Command;
 use klamm_model::{Operation, Resource};
-use klamm_rest::{Method, Request, Transport};
+use klamm_rest::{Method, Request, RestError, Transport};
+
+/// What Connect shows in place of a password.
+const HIDDEN: &str = "[hidden]";
 
 #[derive(Serialize, JsonSchema)]
 pub struct Connector {
@@ -127,4 +131,90 @@ pub async fn control(
     };
     call.change(Command::new(command).operand(&name), control)
         .await
+}
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub struct Plugin {
+    class: String,
+    /// `source` or `sink`.
+    #[serde(rename(deserialize = "type"))]
+    direction: String,
+}
+
+pub async fn plugins(call: &Call, _: Nothing) -> Result<Vec<Plugin>> {
+    let request = Request::get(&["connector-plugins"], "");
+    Ok(call.connect_api().send(request).await?.json()?)
+}
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub struct PluginKey {
+    name: String,
+    /// As Kafka Connect names it, such as `STRING` or `PASSWORD`.
+    r#type: String,
+    required: bool,
+    default_value: Option<String>,
+    documentation: String,
+}
+
+pub async fn keys(call: &Call, Named { name }: Named) -> Result<Vec<PluginKey>> {
+    let request = Request::get(&["connector-plugins", &name, "config"], "");
+    Ok(call.connect_api().send(request).await?.json()?)
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ConfigureConnector {
+    name: String,
+    /// The keys to set; null removes one. If they are invalid, the error has a line `key: reason` for each fault.
+    config: BTreeMap<String, Option<String>>,
+}
+
+pub async fn create(call: &Call, input: ConfigureConnector) -> Result<Changed> {
+    let body = json!({ "name": input.name, "config": input.config });
+    let request = Request::post(&["connectors"], "", body.to_string());
+    configure(call, &input, request, "Created").await
+}
+
+pub async fn alter(call: &Call, input: ConfigureConnector) -> Result<Changed> {
+    let request = Request::new(Method::PATCH, &["connectors", &input.name, "config"], "");
+    configure(
+        call,
+        &input,
+        request.with_body(json!(input.config)),
+        "Altered",
+    )
+    .await
+}
+
+/// A dry run doesn't validate: that logs in to other systems, and the page makes dry runs while a host or a password is
+/// half typed. The command names a file, so that it shows no password.
+async fn configure(
+    call: &Call,
+    input: &ConfigureConnector,
+    request: Request,
+    done: &str,
+) -> Result<Changed> {
+    let configure = async {
+        // Connect would take `[hidden]x` for a new password.
+        let has_mask = |value: &Option<String>| value.iter().any(|it| it.contains(HIDDEN));
+        if let Some((key, _)) = input.config.iter().find(|it| has_mask(it.1)) {
+            return Err(ApiError::invalid(format!(
+                "{key}: enter the whole value, without {HIDDEN}"
+            )));
+        }
+        match call.connect_api().send(request).await?.success() {
+            Ok(()) => Ok(vec![format!("{done} {}.", input.name)]),
+            Err(RestError::Refused(400, message)) => {
+                Err(ApiError::invalid(faults(&message).unwrap_or(&message)))
+            }
+            Err(error) => Err(error.into()),
+        }
+    };
+    let command = Command::new("connect apply").operand("connector.json");
+    call.change(command, configure).await
+}
+
+/// Connect lists a config's faults between two lines that are worded as in Java.
+fn faults(message: &str) -> Option<&str> {
+    Some(message.split_once("error(s):\n")?.1.rsplit_once('\n')?.0)
 }

@@ -224,6 +224,8 @@ pub struct ResetGroup {
     name: String,
     /// By default all topics in which the group has committed offsets.
     topic: Option<String>,
+    /// Only this partition of the topic.
+    partition: Option<i32>,
     /// `beginning`, `end`, an offset, a shift such as `+10` or `-10`, an age such as `1h`, or a time such as
     /// `2026-01-31T12:00:00Z`.
     to: String,
@@ -246,6 +248,9 @@ struct OffsetChange {
 
 pub async fn reset(call: &Call, input: ResetGroup) -> Result<Reset> {
     let (admin, name, topics) = (&call.admin, &input.name, input.topic.as_slice());
+    if input.partition.is_some() && topics.is_empty() {
+        return Err(ApiError::invalid("A partition needs a topic"));
+    }
     let is_queue = matches!(admin.describe_queue(name).await, Ok(Some(_)));
     let command = Command::new(if is_queue {
         "queue reset"
@@ -256,10 +261,21 @@ pub async fn reset(call: &Call, input: ResetGroup) -> Result<Reset> {
         input.to.trim(),
         command.operand(name).options("--topic", &input.topic),
     )?;
-    let plan = match is_queue {
+    let mut plan = match is_queue {
         true => offsets::plan_queue_reset(admin, name, topics, target).await?,
         false => offsets::plan_reset(admin, name, topics, target).await?,
     };
+    let mut command = command.flag("--execute").to_string();
+    if let Some(partition) = input.partition {
+        plan.retain(|it| it.partition == partition);
+        if plan.is_empty() {
+            return Err(ApiError::not_found(format!(
+                "The topic has no partition {partition}"
+            )));
+        }
+        // It would reset the whole topic.
+        command.clear();
+    }
     if let Target::Offset(offset) = target {
         check_not_timestamp(offset, plan.iter().map(|it| it.to)).map_err(ApiError::invalid)?;
     }
@@ -270,7 +286,7 @@ pub async fn reset(call: &Call, input: ResetGroup) -> Result<Reset> {
         }
         Ok(vec![format!("Reset {}.", plural(plan.len(), "offset"))])
     };
-    let changed = call.change(command.flag("--execute"), reset).await?;
+    let changed = call.change(command, reset).await?;
     let offsets = plan.into_iter().map(|change| OffsetChange {
         topic: change.topic,
         partition: change.partition,

@@ -19,6 +19,7 @@ mod quotas;
 mod records;
 mod schemas;
 mod session;
+mod settings;
 mod topics;
 mod values;
 
@@ -31,16 +32,20 @@ pub fn endpoints() -> Vec<Endpoint> {
         Endpoint::new(Read, "/session", "The caller, and its rights on the cluster.", session::describe),
         Endpoint::new(Read, "/cluster", "Problems, nodes, the quorum, and where partitions are.", cluster::describe),
         Endpoint::new(Change, "/cluster/elect", "Elects the preferred leaders of all partitions.", cluster::elect),
+        Endpoint::new(Read, "/settings", "The broker settings that can be changed at run time.", settings::list),
+        Endpoint::new(Change, "/settings/alter", "Changes or reverts broker settings, of one node or of all.", settings::alter),
         Endpoint::new(Read, "/bucket", "What the cluster or a topic has in the bucket, and what is yet to be uploaded.", bucket::describe),
         Endpoint::new(Read, "/history", "The traffic of the cluster or a topic in the last hour, and events.", history::of_traffic),
         Endpoint::new(Read, "/topics", "A page of the topics.", topics::list),
         Endpoint::new(Read, "/topic", "A topic's partitions and settings.", topics::describe),
         Endpoint::new(Change, "/topic/create", "Creates a topic.", topics::create),
         Endpoint::new(Change, "/topic/alter", "Changes a topic's settings, or adds partitions.", topics::alter),
+        Endpoint::new(Change, "/topic/empty", "Deletes all records of a topic. If that fails in some partitions, the error names them.", topics::empty),
         Endpoint::new(Change, "/topic/delete", "Deletes a topic and all its records.", topics::delete),
         Endpoint::new(Search, "/records/search", "A page of the committed records that pass the filters.", records::search),
         Endpoint::new(Search, "/records/follow", "Waits up to ten seconds for new records that pass the filters.", records::follow),
         Endpoint::new(Search, "/records/export", "A page of records as JSON Lines, the oldest first.", records::export),
+        Endpoint::new(Search, "/records/csv", "A page of records as rows of CSV: partition, offset, timestamp, key, value, headers.", records::export_csv),
         Endpoint::new(Read, "/record", "A whole record.", records::describe),
         Endpoint::new(Change, "/record/produce", "Writes a record.", produce::produce),
         Endpoint::new(Read, "/groups", "A page of the consumer groups and share groups, with their lags.", groups::list),
@@ -53,7 +58,12 @@ pub fn endpoints() -> Vec<Endpoint> {
         Endpoint::new(Read, "/subjects", "A page of the schema registry's subjects.", schemas::list),
         Endpoint::new(Read, "/subject", "A subject's versions.", schemas::describe),
         Endpoint::new(Change, "/subject/register", "Registers a schema. A dry run checks its compatibility.", schemas::register),
+        Endpoint::new(Change, "/subject/delete", "Deletes a subject or one version. Its schemas can still be read by their ids.", schemas::delete),
         Endpoint::new(Read, "/connectors", "The connectors, with their tasks.", connectors::list),
+        Endpoint::new(Read, "/plugins", "The classes of connectors.", connectors::plugins),
+        Endpoint::new(Read, "/plugin", "The config keys of a class of connectors.", connectors::keys),
+        Endpoint::new(Change, "/connector/create", "Creates a connector, unless its name is taken. A dry run doesn't validate it.", connectors::create),
+        Endpoint::new(Change, "/connector/alter", "Changes some keys of a connector's config. A dry run doesn't validate them.", connectors::alter),
         Endpoint::new(Change, "/connector/control", "Pauses, resumes or restarts a connector.", connectors::control),
         Endpoint::new(Read, "/queries", "The continuous queries that the caller may read.", queries::list),
         Endpoint::new(Change, "/query/control", "Pauses or resumes one of the caller's continuous queries.", queries::control),

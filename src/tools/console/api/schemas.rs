@@ -1,4 +1,4 @@
-//! Lists the registry's subjects and their versions, and registers schemas.
+//! Lists the registry's subjects and their versions, and registers and deletes schemas.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -7,10 +7,14 @@ use super::values::{containing, Listing, Named, Page};
 use crate::call::{Call, Changed};
 use crate::error::{ApiError, Result};
 use klamm_inspect::commands::Command;
+use klamm_model::plural;
 use klamm_rest::{Request, Transport};
 use klamm_serdes::{NewSchema, SchemaReference, SchemaType, SerdesError};
 
 const VERSIONS_MAX: usize = 50;
+const REFERRERS_MAX: usize = 5;
+/// The registry's error code for the deletion of a schema that another one references.
+const REFERENCED: u32 = 42206;
 
 /// A subject with its latest version.
 #[derive(Serialize, JsonSchema)]
@@ -150,4 +154,53 @@ fn reason(message: &str) -> Option<&str> {
         Some(fields) => fields.split_once("description:'")?.1.strip_suffix("'}"),
         None => (!message.starts_with('{')).then_some(message),
     }
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct DeleteSchema {
+    /// The subject's.
+    name: String,
+    /// By default all.
+    version: Option<u32>,
+}
+
+pub async fn delete(call: &Call, DeleteSchema { name, version }: DeleteSchema) -> Result<Changed> {
+    let command = Command::new("schema delete").operand(&name);
+    let command = version.iter().fold(command, Command::operand);
+    let delete = async {
+        match call.registry().delete(&name, version).await {
+            Err(SerdesError::Refused(REFERENCED, refusal)) => {
+                let explained = with_referrers(call, &name, &refusal).await;
+                Err(ApiError::conflict(explained.unwrap_or(refusal)))
+            }
+            deleted => {
+                let versions = plural(deleted?.len(), "version");
+                Ok(vec![format!("Deleted {versions} of {name}.")])
+            }
+        }
+    };
+    call.change(command, delete).await
+}
+
+/// The registry's refusal names only the referenced version. `None` if the caller may not see what references it.
+async fn with_referrers(call: &Call, subject: &str, refusal: &str) -> Option<String> {
+    let version = refusal.rsplit_once("version=")?.1.strip_suffix("}.")?;
+    let list = async |path: &[&str]| {
+        let answer = call.registry_api().send(Request::get(path, "")).await;
+        answer.ok()?.json::<Vec<serde_json::Value>>().ok()
+    };
+    let ids = list(&["subjects", subject, "versions", version, "referencedby"]).await?;
+    let mut referrers = Vec::new();
+    for id in ids.iter().take(REFERRERS_MAX) {
+        for it in list(&["schemas", "ids", &id.to_string(), "versions"]).await? {
+            referrers.push(format!(
+                "version {} of {}",
+                it["version"],
+                it["subject"].as_str()?
+            ));
+        }
+    }
+    let referrers = (!referrers.is_empty()).then(|| referrers.join(", "))?;
+    Some(format!("Nothing was deleted. First delete the schemas that reference version {version}, such as {referrers}"))
 }

@@ -2,21 +2,27 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::time::Duration;
 
+use futures_util::future::join_all;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use tokio::time::timeout;
 
 use super::values::{containing, ids, Int64, Named, Page, Traffic};
 use crate::call::{Call, Changed};
 use crate::error::{ApiError, Result};
 use klamm_client::{ConfigChange, NewTopic};
-use klamm_engine::metadata::Topic;
+use klamm_engine::metadata::{Topic, TopicConfig};
 use klamm_inspect::commands::Command;
 use klamm_inspect::units::setting_value;
 use klamm_inspect::usage::Usage;
-use klamm_model::{BrokerId, Operation, Resource, SQL_PREFIX};
+use klamm_model::{join, plural, BrokerId, Offset, Operation, Resource, SQL_PREFIX};
 use klamm_protocol::describe_configs::ConfigSource;
 use klamm_protocol::incremental_alter_configs::AlterConfigOp;
+
+/// Shorter than the listener and the page wait, so that the user learns which partitions were emptied.
+const EMPTY_TIMEOUT: Duration = Duration::from_secs(20);
 
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
@@ -260,10 +266,7 @@ pub async fn alter(call: &Call, input: AlterTopic) -> Result<Changed> {
         .options("--partitions", input.partitions)
         .options("--config", assignments(&input.settings))
         .options("--default", &input.defaults);
-    let set = (without_units(input.settings)?.into_iter())
-        .map(|(name, it)| (name, AlterConfigOp::Set, Some(it)));
-    let reset = (input.defaults.into_iter()).map(|name| (name, AlterConfigOp::Delete, None));
-    let changes: Vec<ConfigChange> = set.chain(reset).collect();
+    let changes = config_changes(input.settings, input.defaults)?;
     let alter = async {
         if !changes.is_empty() {
             (call
@@ -288,7 +291,67 @@ pub async fn delete(call: &Call, Named { name }: Named) -> Result<Changed> {
         .await
 }
 
-fn assignments(settings: &BTreeMap<String, String>) -> impl Iterator<Item = String> + '_ {
+pub async fn empty(call: &Call, Named { name }: Named) -> Result<Changed> {
+    call.require(Operation::Delete, Resource::topic(&name))?;
+    let topic = call.topic(&name)?;
+    let refuse = |reason| {
+        Err(ApiError::conflict(format!(
+            "{name} can't be emptied: {reason}"
+        )))
+    };
+    if is_internal(call, &name) {
+        return refuse("it is an internal topic, in which Klamm keeps its own state");
+    }
+    if !TopicConfig::of(topic, &call.defaults)
+        .cleanup_policy
+        .deletes()
+    {
+        return refuse("it is compacted, and its cleanup.policy doesn't include delete");
+    }
+    let command = Command::new("topic delete-records").operand(&name);
+    let command = command.options("--before", ["end"]).flag("--execute");
+    call.change(command, delete_records(call, topic)).await
+}
+
+/// Tries all partitions, even if some fail.
+async fn delete_records(call: &Call, topic: &Topic) -> Result<Vec<String>> {
+    let (name, total) = (topic.name.as_str(), topic.partitions.len());
+    let failures = topic
+        .partitions
+        .numbered()
+        .map(|(number, partition)| async move {
+            if partition.leader == BrokerId::NONE {
+                return Some((number, "it has no leader".to_owned()));
+            }
+            let deleted = call.admin.delete_records(name, number, Offset::NONE);
+            match timeout(EMPTY_TIMEOUT, deleted).await {
+                Ok(deleted) => deleted.err().map(|error| (number, error.to_string())),
+                Err(_) => Some((number, "its leader didn't answer in time".to_owned())),
+            }
+        });
+    let failures = Vec::from_iter(join_all(failures).await.into_iter().flatten());
+    let Some((first, reason)) = failures.first() else {
+        return Ok(vec![format!("Emptied {name}.")]);
+    };
+    Err(ApiError::unavailable(format!(
+        "Emptied {} of {}. These may still have records: {}. Partition {first}: {reason}",
+        total - failures.len(),
+        plural(total, "partition"),
+        join(failures.iter().map(|it| it.0), ", "),
+    )))
+}
+
+pub fn config_changes(
+    settings: BTreeMap<String, String>,
+    defaults: Vec<String>,
+) -> Result<Vec<ConfigChange>> {
+    let set = (without_units(settings)?.into_iter())
+        .map(|(name, it)| (name, AlterConfigOp::Set, Some(it)));
+    let reset = (defaults.into_iter()).map(|name| (name, AlterConfigOp::Delete, None));
+    Ok(set.chain(reset).collect())
+}
+
+pub fn assignments(settings: &BTreeMap<String, String>) -> impl Iterator<Item = String> + '_ {
     settings
         .iter()
         .map(|(name, value)| format!("{name}={value}"))

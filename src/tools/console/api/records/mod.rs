@@ -1,5 +1,6 @@
 //! Searches, follows and exports a topic's records.
 
+mod csv;
 mod reader;
 mod shown;
 
@@ -174,6 +175,14 @@ pub async fn export(call: &Call, selection: Selection) -> Result<Found<String>> 
             "These records are too large for the console; use {}",
             found.command
         )));
+    }
+    Ok(found)
+}
+
+pub async fn export_csv(call: &Call, selection: Selection) -> Result<Found<String>> {
+    let mut found = export(call, selection).await?;
+    for line in &mut found.records {
+        *line = csv::row(line).map_err(ApiError::unavailable)?;
     }
     Ok(found)
 }
