@@ -63,7 +63,7 @@ export function follow(within, name) {
 export async function submit(page, values = {}, expectedInCommand = 'klamm') {
   const dialog = page.getByRole('dialog');
   for (const [name, value] of Object.entries(values)) {
-    const field = dialog.locator(`[name=${name}]`);
+    const field = dialog.locator(`[name="${name}"]`);
     if (value === true) await field.check();
     else if (await field.evaluate((it) => it.tagName === 'SELECT')) await field.selectOption(value);
     else await field.fill(value);

@@ -398,7 +398,7 @@ test('each page opens by its address, fits a phone, and is accessible in both th
   await node.run('klamm topic create t; seq 5 | klamm produce t; klamm consume t --group g --max 2');
   const page = await openConsole(t, node);
   const tabs = ['traffic', 'partitions', 'groups', 'settings'].map((it) => `topic?name=t&tab=${it}`);
-  const addresses = ['', 'topics', 'topic?name=t', ...tabs, 'groups', 'schemas', 'connectors', 'access', 'access?tab=acls', 'actors?tab=busiest'];
+  const addresses = ['', 'topics', 'topic?name=t', ...tabs, 'groups', 'schemas', 'connectors', 'access', 'access?tab=acls', 'settings', 'actors?tab=busiest'];
   for (const [index, address] of addresses.entries()) {
     await page.emulateMedia({ colorScheme: index % 2 ? 'dark' : 'light' });
     await page.setViewportSize({ width: 1300, height: 900 });

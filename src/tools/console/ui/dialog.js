@@ -41,17 +41,18 @@ export function dialog() {
 }
 
 /** A labelled control that keeps its value in `values`. @param {Field} field @param {Values} values @param {() => void} changed */
-export function control({ name, label, kind = 'text', options, placeholder, hint, required }, values, changed) {
+export function control({ name, label, kind = 'text', options, placeholder, hint, required, autocomplete, isWide, error }, values, changed) {
   const oninput = (/** @type {Event} */ event) => {
     values[name] = valueOf(event);
     changed();
   };
   if (kind === 'check') return h('label.check', null, h('input', { name, type: 'checkbox', checked: Boolean(values[name]), oninput }), label);
-  const props = { name, value: values[name] ?? '', oninput, placeholder, required, spellcheck: 'false' };
+  const props = { name, value: values[name] ?? '', oninput, placeholder, required, spellcheck: 'false', 'aria-invalid': error ? 'true' : null };
   const input = options
     ? h('select', props, options.map((it) => h('option', null, it)))
-    : h(kind === 'area' ? 'textarea' : 'input', { ...props, type: kind !== 'area' && kind, autocomplete: kind === 'password' ? null : 'off' });
-  return h('label.field', { class: kind === 'area' && 'whole' }, h('span', null, label), input, hint && h('small', null, sentence(hint)));
+    : h(kind === 'area' ? 'textarea' : 'input', { ...props, type: kind !== 'area' && kind, autocomplete: autocomplete ?? (kind === 'password' ? null : 'off') });
+  return h('label.field', { key: name, class: (kind === 'area' || isWide) && 'whole' },
+    h('span', null, label), input, error && h('small.error', { role: 'alert' }, error), hint && h('small', null, sentence(hint)));
 }
 
 /** @param {ApiError | null} error */
@@ -67,6 +68,30 @@ export function openChange(change) {
   /** @type {{ planned: Output<P> | null, error: ApiError | null, isBusy: boolean, edits: number, typed: Values }} */
   const state = { planned: null, error: null, isBusy: false, edits: 0, typed: {} };
   const send = async (isDryRun = false) => post(path, input(values), { isDryRun });
+  const folded = new Set(fields.filter((it) => it.isFolded));
+  /** Why the last submission was refused, by field. @type {Map<Field, string>} */
+  const faults = new Map();
+
+  /** Moves the lines `label: reason` to their fields. */
+  const refused = (/** @type {ApiError} */ error) => {
+    faults.clear();
+    const others = [];
+    for (const text of error.message.split('\n')) {
+      const field = fields.find((it) => text.startsWith(`${it.label}: `) && !faults.has(it));
+      if (field) faults.set(field, text.slice(field.label.length + 2));
+      else others.push(text);
+    }
+    faults.forEach((_, field) => folded.delete(field));
+    state.error = others.length ? new ApiError(error.status, others.join('\n'), error.remedy) : null;
+    redraw();
+    focusField(fields.find((it) => faults.has(it)));
+  };
+  const unfold = () => {
+    const [first] = folded;
+    folded.clear();
+    redraw();
+    focusField(first);
+  };
 
   const plan = async (/** @type {number} */ edit) => {
     if (edit !== state.edits) return;
@@ -87,10 +112,7 @@ export function openChange(change) {
     redraw();
     const answer = await send().catch(asApiError);
     state.isBusy = false;
-    if (answer instanceof ApiError) {
-      state.error = answer;
-      return redraw();
-    }
+    if (answer instanceof ApiError) return refused(answer);
     /** @type {Schemas['Changed']} */ (answer).notes.forEach(toast);
     closeDialog();
     done?.(values);
@@ -99,15 +121,26 @@ export function openChange(change) {
 
   openDialog(title, () => h('form', { onsubmit },
     warning && h('p', null, warning),
-    h('div.fields', null, fields.map((it) => control(it, values, edited))),
+    h('div.fields', null, fields.map((it) => !folded.has(it) && control({ ...it, error: faults.get(it) }, values, edited))),
+    folded.size > 0 && button(`Show ${folded.size} more`, unfold),
     confirm !== undefined && control({ name: 'confirm', label: `Type ${line(confirm)} to confirm` }, state.typed, redraw),
     state.planned && preview?.(state.planned),
     errorBox(state.error),
-    state.planned && h('div.equivalent', null, h('small', null, 'The same on the command line'), command(/** @type {Schemas['Changed']} */ (state.planned).command)),
+    state.planned && equivalent(/** @type {Schemas['Changed']} */ (state.planned).command),
     h('div.buttons', null,
       button('Cancel', closeDialog),
       h('button', { class: confirm === undefined ? 'primary' : 'danger', disabled: state.isBusy || !isConfirmed() }, submit))));
   plan(0);
+}
+
+/** Once the redraw that is due has shown it. @param {Field | undefined} field */
+function focusField(field) {
+  if (field) queueMicrotask(() => document.getElementsByName(field.name)[0]?.focus());
+}
+
+/** @param {string} text A command; empty if there is none. */
+export function equivalent(text) {
+  return text && h('div.equivalent', null, h('small', null, 'The same on the command line'), command(text));
 }
 
 /** The lines `name=value` of a text area. @param {string} text @returns {[string, string][]} */

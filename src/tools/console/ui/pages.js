@@ -9,6 +9,7 @@ import { groupsPage } from './pages/groups.js';
 import { overviewPage } from './pages/overview.js';
 import { queuePage } from './pages/queue.js';
 import { schemasPage, subjectPage } from './pages/schemas.js';
+import { settingsPage } from './pages/settings.js';
 import { topicPage } from './pages/topic.js';
 import { topicsPage } from './pages/topics.js';
 
@@ -25,6 +26,7 @@ export const PAGES = new Map(Object.entries({
   connectors: connectorsPage,
   clients: clientsPage,
   access: accessPage,
+  settings: settingsPage,
   actors: actorsPage,
 }));
 
@@ -37,5 +39,6 @@ export const SECTIONS = [
   { page: 'connectors', label: 'Connectors & queries', icon: 'M2 5h11l-2.5-2.5M14 11H3l2.5 2.5' },
   { page: 'clients', label: 'Clients', icon: 'M2 3h12v8H2zM5.5 14h5M8 11v3' },
   { page: 'access', label: 'Access', icon: 'M3.5 7h9v7h-9zM5.5 7V4.5a2.5 2.5 0 0 1 5 0V7' },
+  { page: 'settings', label: 'Broker settings', icon: 'M2 5h12M2 11h12M5.5 3v4M10.5 9v4' },
   { page: 'actors', label: 'Actors', icon: 'M6.5 2h3v3h-3zM2 11h3v3H2zM11 11h3v3h-3zM8 5v3M3.5 11V8h9v3' },
 ];

@@ -39,6 +39,12 @@ interface Field {
   placeholder?: string;
   hint?: string;
   required?: boolean;
+  autocomplete?: string;
+  /** It has a row of its own. */
+  isWide?: boolean;
+  /** It is shown only on request, or once it has had an error. */
+  isFolded?: boolean;
+  error?: string;
 }
 
 /** A checked box has the value `on`. */

@@ -7,6 +7,7 @@ import { integer } from '../format.js';
 import { changed, link, parameter } from '../location.js';
 import { table } from '../table.js';
 import { action, command, drawer, empty, facts, heading, loaded, name, panel, status } from '../widgets.js';
+import { createConnectorButton, editConnectorButton } from './connector_form.js';
 
 /** @returns {Page} */
 export function connectorsPage() {
@@ -17,7 +18,7 @@ export function connectorsPage() {
     title: ['Connectors & queries'],
     section: 'connectors',
     content: [
-      heading('Connectors & queries'),
+      heading('Connectors & queries', null, createConnectorButton()),
       panel('Connectors', null, loaded(connectors, connectorTable)),
       panel('Continuous queries', null, loaded(queries, queryTable)),
     ],
@@ -80,7 +81,7 @@ function connectorDrawer(connector) {
   const described = (/** @type {string} */ title, /** @type {Schemas['ConnectorStatus']} */ it) =>
     [h('h3', null, title, state(it.state), h('small', null, it.worker_id)), it.trace && h('pre.trace', null, it.trace)];
   return drawer(connector.name,
-    h('div.toolbar', null, control('Restart', 'restart'), isRunning ? control('Pause', 'pause') : control('Resume', 'resume')),
+    h('div.toolbar', null, editConnectorButton(connector), control('Restart', 'restart'), isRunning ? control('Pause', 'pause') : control('Resume', 'resume')),
     described('Connector', connector.status),
     connector.tasks.map((it, index) => described(`Task ${index}`, it)),
     h('h3', null, 'Config'),

@@ -2,7 +2,7 @@
 
 import { watch } from '../api.js';
 import { chart } from '../chart.js';
-import { openChange } from '../dialog.js';
+import { openChange, optionalCount } from '../dialog.js';
 import { h } from '../dom.js';
 import { duration, integer, rate, rounded, UNKNOWN, withTimeZone } from '../format.js';
 import { count, go, link, parameter } from '../location.js';
@@ -82,10 +82,11 @@ export function resetButton({ name: group, topics, rights, members: all }) {
     path: '/group/reset',
     warning: all.length ? 'The group has members. You can preview a reset, but must stop them to apply it.' : undefined,
     fields: [
-      { name: 'to', label: 'To', value: 'beginning', required: true, hint: '`beginning`, `end`, an offset, `+10`, `-10`, an age such as `1h`, or a time.' },
+      { name: 'to', label: 'To', value: 'beginning', required: true, isWide: true, hint: '`beginning`, `end`, an offset, `+10`, `-10`, an age such as `1h`, or a time.' },
       { name: 'topic', label: 'Topic', options: [ALL_TOPICS, ...topics] },
+      { name: 'partition', label: 'Partition', placeholder: 'All' },
     ],
-    input: (it) => ({ name: group, to: withTimeZone(it.to), topic: it.topic === ALL_TOPICS ? null : it.topic }),
+    input: (it) => ({ name: group, to: withTimeZone(it.to), topic: it.topic === ALL_TOPICS ? null : it.topic, partition: optionalCount(it.partition) }),
     preview: (answer) => h('div.panel.preview', null, table('Preview', answer.offsets.slice(0, 1000), [
       { title: 'Partition', cell: (it) => name(`${it.topic}-${it.partition}`), kind: 'wide' },
       { title: 'From', cell: (it) => integer(it.from), kind: 'number' },

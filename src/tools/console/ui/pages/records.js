@@ -1,13 +1,13 @@
 // The tab with a topic's records: filters, the list, and its export.
 
 import { ApiError, asApiError, post } from '../api.js';
-import { errorBox, isOpen, openDialog, closeDialog } from '../dialog.js';
+import { control, equivalent, errorBox, isOpen, openDialog, closeDialog } from '../dialog.js';
 import { h, redraw, valueOf } from '../dom.js';
 import { counted, integer, line, size, timestamp, withTimeZone } from '../format.js';
 import { coloured } from '../json.js';
 import { changed, count, go, parameter, parameters, replace } from '../location.js';
 import { table } from '../table.js';
-import { button, command, empty, failure, sentence, status, toast, toggle } from '../widgets.js';
+import { button, command, empty, failure, status, toast, toggle } from '../widgets.js';
 import { decoding, produceButton } from './record.js';
 import { recordList, reloadRecords, transactionPlaces } from './record_list.js';
 
@@ -16,6 +16,21 @@ const PREVIEW_LENGTH = 240;
 /** An export is held in the browser's memory. */
 const EXPORT_LENGTH_MAX = 256 << 20;
 const FORMATS = ['string', 'short', 'integer', 'long', 'float', 'double', 'boolean', 'uuid', 'messagepack', 'hex'];
+
+/** @typedef {{ path: '/records/export' | '/records/csv', extension: string, type: string, head: string, newline: string, about: string }} FileFormat */
+
+/** @type {Record<string, FileFormat>} */
+const FILE_FORMATS = {
+  'JSON Lines': {
+    path: '/records/export', extension: 'jsonl', type: 'application/jsonl', head: '', newline: '\n',
+    about: '`klamm produce --input json` reads them back; with Raw and no format, byte for byte.',
+  },
+  // Excel needs the byte order mark to recognise UTF-8.
+  CSV: {
+    path: '/records/csv', extension: 'csv', type: 'text/csv', head: '\ufeffpartition,offset,timestamp,key,value,headers\r\n', newline: '\r\n',
+    about: 'For spreadsheets. Text that they would take for a formula gets an apostrophe, so this is no exact copy.',
+  },
+};
 
 /** @param {Schemas['TopicDetails']} topic */
 export function recordsTab(topic) {
@@ -144,20 +159,22 @@ function preview(content, absent) {
 function openExport({ selection, found, openTransactions }) {
   /** @type {{ count: number | null, error: ApiError | null }} */
   const state = { count: null, error: null };
+  const chosen = { format: 'JSON Lines' };
   const start = async () => {
+    const format = FILE_FORMATS[chosen.format];
     Object.assign(state, { count: 0, error: null });
-    const lines = await exportLines(selection, (count) => (state.count = count), () => isOpen(view)).catch(asApiError);
+    const lines = await exportLines(format, selection, (count) => (state.count = count), () => isOpen(view)).catch(asApiError);
     if (!isOpen(view)) return;
     if (lines instanceof ApiError) Object.assign(state, { count: null, error: lines });
-    else download(`${selection.topic}.jsonl`, lines);
+    else download(`${selection.topic}.${format.extension}`, new Blob(lines, { type: format.type }));
     redraw();
   };
-  const form = 'All records that pass the filters, as JSON Lines. `klamm produce --input json` reads them back; with Raw and no format, byte for byte.';
   const view = () => [
-    h('p', null, sentence(form)),
+    h('p', null, 'All records that pass the filters.'),
+    h('div.fields', null, control({ name: 'format', label: 'Format', options: Object.keys(FILE_FORMATS), hint: FILE_FORMATS[chosen.format].about }, chosen, redraw)),
     openTransactions.length > 0 && h('p.note', null, stopsAt(openTransactions)),
     errorBox(state.error),
-    found && h('div.equivalent', null, h('small', null, 'The same on the command line'), command(`${found.command} > ${selection.topic}.jsonl`)),
+    found && chosen.format !== 'CSV' && equivalent(`${found.command} > ${selection.topic}.jsonl`),
     h('div.buttons', null, button('Cancel', closeDialog),
       h('button.primary', { onclick: start, disabled: state.count !== null }, state.count === null ? 'Download' : `${counted(state.count, 'record')}…`)),
   ];
@@ -166,31 +183,31 @@ function openExport({ selection, found, openTransactions }) {
 
 /**
  * It fails instead of returning a part.
- * @param {Input<'/records/export'>} selection @param {(count: number) => void} progress @param {() => boolean} isWanted
+ * @param {FileFormat} format @param {Input<'/records/export'>} selection @param {(count: number) => void} progress @param {() => boolean} isWanted
  */
-async function exportLines(selection, progress, isWanted) {
-  const pages = [];
+async function exportLines({ path, head, newline }, selection, progress, isWanted) {
+  const pages = [head];
   let [count, length] = [0, 0];
   /** @type {Schemas['Cursor'] | null} */
   let cursor = null;
   do {
     if (!isWanted()) throw new ApiError(0, 'The export was cancelled.');
     /** @type {Output<'/records/export'>} */
-    const page = await post('/records/export', { ...selection, cursor });
+    const page = await post(path, { ...selection, cursor });
     if (!page.is_complete) throw new ApiError(503, page.notes.join(' '));
     if (!cursor && page.open_transactions.length) toast(stopsAt(transactionPlaces(page)));
-    pages.push(page.records.map((it) => `${it}\n`).join(''));
+    pages.push(page.records.map((it) => it + newline).join(''));
     [cursor, count, length] = [page.cursor, count + page.records.length, length + pages[pages.length - 1].length];
-    if (length > EXPORT_LENGTH_MAX) throw new ApiError(413, `The export is larger than ${size(EXPORT_LENGTH_MAX)}. Use the command instead.`);
+    if (length > EXPORT_LENGTH_MAX) throw new ApiError(413, `The export is larger than ${size(EXPORT_LENGTH_MAX)}. Use klamm consume instead.`);
     progress(count);
     redraw();
   } while (cursor);
   return pages;
 }
 
-/** @param {string} name @param {string[]} parts */
-function download(name, parts) {
-  const href = URL.createObjectURL(new Blob(parts, { type: 'application/jsonl' }));
+/** @param {string} name @param {Blob} content */
+function download(name, content) {
+  const href = URL.createObjectURL(content);
   Object.assign(document.createElement('a'), { href, download: name }).click();
   setTimeout(() => URL.revokeObjectURL(href), 60_000);
   closeDialog();

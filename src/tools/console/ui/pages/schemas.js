@@ -36,7 +36,11 @@ export function subjectPage() {
     const shown = versions.find((it) => it.version === count('version')) ?? latest;
     const base = parameter('base') ? versions.find((it) => it.version === count('base')) : versions[versions.indexOf(shown) - 1];
     return [
-      heading(subject, null, action('Register a new version', () => openRegistration(subject, latest), { kind: 'primary' })),
+      heading(subject, null, [
+        action('Register a new version', () => openRegistration(subject, latest), { kind: 'primary' }),
+        versions.length > 1 && action(`Delete version ${shown.version}`, () => openDeletion(subject, shown.version)),
+        action('Delete subject', () => openDeletion(subject)),
+      ]),
       figures([['Format', shown.format], ['Latest version', latest.version], ['Compatibility', compatibility ?? UNKNOWN]]),
       h('div.columns.narrow-first', null,
         panel('Versions', null, table('Versions', versions.toReversed(), [
@@ -79,5 +83,18 @@ function openRegistration(subject, latest) {
     input: (it) => ({ name: it.name, format: it.format, schema: it.schema, references: latest?.references ?? [] }),
     submit: 'Register',
     done: (it) => go(link('subject', { name: it.name })),
+  });
+}
+
+/** @param {string} subject @param {number} [version] By default all. */
+function openDeletion(subject, version) {
+  openChange({
+    title: version ? `Delete version ${version} of ${subject}` : `Delete ${subject}`,
+    path: '/subject/delete',
+    warning: `Producers can no longer look up ${version ? 'this version' : 'any of its versions'}. Existing records can still be decoded.`,
+    input: () => ({ name: subject, version }),
+    confirm: subject,
+    submit: 'Delete',
+    done: () => go(version ? link('subject', { name: subject }) : link('schemas')),
   });
 }

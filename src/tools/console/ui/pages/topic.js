@@ -11,6 +11,7 @@ import { bucketPanel, bucketProblems, watchBucket } from './bucket.js';
 import { groupTable } from './groups.js';
 import { trafficCharts } from './overview.js';
 import { produceButton, recordDrawer } from './record.js';
+import { reloadRecords } from './record_list.js';
 import { recordsTab } from './records.js';
 import { recordCount, topicState } from './topics.js';
 
@@ -30,7 +31,7 @@ export function topicPage() {
   const topic = watch('/topic', { name, offset: tab === 'partitions' ? count('offset') : 0 });
   const bucket = watchBucket(name);
   const content = loaded(topic, (it) => [
-    heading(name, topicState(it.summary), [produceButton(it), deleteButton(it, bucket)]),
+    heading(name, topicState(it.summary), [produceButton(it), emptyButton(it), deleteButton(it, bucket)]),
     summary(it.summary),
     bucketProblems(bucket),
     bucketPanel(bucket),
@@ -50,6 +51,20 @@ function summary(topic) {
     ['Partitions', integer(topic.partitions)],
     ['Replicas', topic.replication_factor],
   ]);
+}
+
+/** @param {Schemas['TopicDetails']} topic */
+function emptyButton({ summary: { name }, rights }) {
+  const open = () => openChange({
+    title: `Empty ${name}`,
+    path: '/topic/empty',
+    warning: 'This deletes all its records, and can’t be undone. The topic and its settings stay.',
+    input: () => ({ name }),
+    confirm: name,
+    submit: 'Empty',
+    done: reloadRecords,
+  });
+  return action('Empty topic', open, { needs: 'delete', on: 'this topic', rights });
 }
 
 /** @param {Schemas['TopicDetails']} topic @param {Watched<Schemas['Bucket']> | null} bucket */
