@@ -3,9 +3,6 @@
 
 . tests/kafka/apache.sh
 
-# The ports of config/cluster.
-bootstrap=127.0.0.1:9091,127.0.0.1:9092,127.0.0.1:9093
-export KLAMM_BOOTSTRAP=127.0.0.1:7071,127.0.0.1:7072,127.0.0.1:7073
 # No step takes longer, however busy the machine is.
 step_seconds_max=180
 
@@ -45,12 +42,10 @@ prepare() {
     [ -e "$jars/.complete" ] || say "downloading Kafka $kafka_version with Maven"
     fill_once "$jars" copy_jars
     build_klamm
-    require_free_ports
     work=$(mktemp -d)
-    export KLAMM KLAMM_CLUSTER_DIR=$work/cluster
     trap clean_up EXIT
     javac -cp "$jars/*" -d "$work/classes" examples/support/ReadTopics.java "$@"
-    scripts/cluster start >/dev/null
+    start_dev --nodes 3
     say "three nodes run. To look at their transactions: $KLAMM txn list --bootstrap ${KLAMM_BOOTSTRAP%%,*}"
 }
 
@@ -77,25 +72,29 @@ copy_jars() {
     mvn -q -B -f examples/support/pom.xml dependency:copy-dependencies -DoutputDirectory="$1"
 }
 
-# Otherwise the example would write to somebody else's cluster.
-require_free_ports() {
-    local address
-    for address in ${bootstrap//,/ } ${KLAMM_BOOTSTRAP//,/ }; do
-        if listens "$address"; then
-            fail "$address is in use. Does another broker run? scripts/cluster stop ends the nodes that it started."
-        fi
-    done
+# start_dev OPTION…: starts `klamm dev`, and exports its addresses. It ends with this script, or with stop_dev.
+start_dev() {
+    unset KLAMM_CLIENT_PROFILE KLAMM_USERNAME KLAMM_DEV
+    exec {dev_output}< <(exec "$KLAMM" dev "$@")
+    dev_pid=$!
+    eval "$(sed '/^#/q' <&$dev_output)"
+    [ -n "${KLAMM_DEV:-}" ] || fail "Klamm didn't start"
 }
 
-# After a failure the logs and the data stay.
+stop_dev() {
+    stop ${dev_pid:-}
+}
+
+# After a failure the logs stay.
 clean_up() {
     local status=$?
     stop "${pids[@]}"
-    scripts/cluster stop >/dev/null
+    [ -z "${KLAMM_DEV:-}" ] || cp "$KLAMM_DEV_DIR"/*.log "$work" 2>/dev/null || true
+    stop_dev
     if [ $status = 0 ]; then
         rm -rf "$work"
     else
-        echo "logs and data are in $work" >&2
+        echo "logs are in $work" >&2
     fi
 }
 
@@ -130,16 +129,15 @@ kill_java() {
 
 # kill_node NUMBER
 kill_node() {
-    scripts/cluster kill "$1"
+    "$KLAMM" dev kill "$1"
     killed_node=$1
     say "kill -9 node $1"
 }
 
-# restart_node TOPIC: starts the node that was killed, if any, and waits until it has caught up with the topic.
+# restart_node: starts the node that was killed, if any, and waits until it has caught up.
 restart_node() {
     [ -n "$killed_node" ] || return 0
-    scripts/cluster restart "$killed_node" >/dev/null
-    await "node $killed_node to be in sync" is_in_sync "$1"
+    "$KLAMM" dev restart "$killed_node"
     say "node $killed_node is back"
     killed_node=
 }
@@ -180,7 +178,7 @@ ends_after() {
 # read_topics ISOLATION TOPIC…: all their records, as ReadTopics.java prints them.
 read_topics() {
     timeout $step_seconds_max java "${java_options[@]}" -cp "$work/classes:$jars/*" \
-        ReadTopics $bootstrap "$1" to-end "${@:2}" 2>>"$work/read.log"
+        ReadTopics "$KAFKA_BOOTSTRAP_SERVERS" "$1" to-end "${@:2}" 2>>"$work/read.log"
 }
 
 # same CLAIM FILE FILE: says the claim if the files are equal, and fails otherwise.

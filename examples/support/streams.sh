@@ -13,9 +13,8 @@ prepare_example() {
     fi
     program=$(realpath "${KLAMM_EXAMPLES:-$target/debug/examples}/$1")
     work=$(mktemp -d)
-    trap 'stop "${pids[@]}"; stop ${klamm_pid:-}; rm -rf "$work"' EXIT
-    start_klamm "$KLAMM" "$work"
-    export KLAMM_BOOTSTRAP=$klamm_native
+    trap 'stop "${pids[@]}"; stop_dev; rm -rf "$work"' EXIT
+    start_dev
 }
 
 # start_example NAME: in the background, with the name as its argument.
