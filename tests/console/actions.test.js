@@ -118,7 +118,7 @@ test("one partition's offset is reset", async (t) => {
   await dialog.locator('[name=topic]').selectOption('t');
   await dialog.locator('[name=to]').fill('2');
   await see(dialog, 'reads 3 again');
-  assert.equal(await dialog.locator('.command').count(), 0, 'the command would reset all partitions');
+  await see(dialog.locator('.command'), 't:0');
   await assertAccessible(page);
   await press(dialog, 'Reset');
   await dialog.waitFor({ state: 'detached' });

@@ -40,4 +40,7 @@ pub enum AdminError {
     /// The name belongs to a group of another kind.
     #[error("group {0} isn't a share group")]
     NotShareGroup(String),
+    /// The topic has no partition with this number.
+    #[error("topic {0} has no partition {1}")]
+    UnknownPartition(String, String),
 }

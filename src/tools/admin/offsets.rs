@@ -39,7 +39,8 @@ pub struct OffsetChange {
     pub to: Offset,
 }
 
-/// Plans to reset all partitions of these topics. Without topics, it resets those with a committed offset.
+/// Plans to reset all partitions of these topics, or those after a colon, as in `orders:0,2`. Without topics, it resets
+/// those with a committed offset.
 pub async fn plan_reset(
     admin: &Admin,
     group: &str,
@@ -76,8 +77,7 @@ async fn plan(
         partitions.extend(current.keys().cloned());
     }
     for topic in topics {
-        let described = admin.describe_topic(topic).await?.partitions;
-        partitions.extend(described.iter().map(|it| (topic.clone(), it.index)));
+        partitions.extend(selected_partitions(admin, topic).await?);
     }
     if partitions.is_empty() {
         return Err(AdminError::NoCommittedOffsets);
@@ -93,6 +93,26 @@ async fn plan(
         });
     }
     Ok(changes)
+}
+
+async fn selected_partitions(
+    admin: &Admin,
+    selection: &str,
+) -> Result<Vec<(String, i32)>, AdminError> {
+    let (topic, numbers) = selection.split_once(':').unzip();
+    let topic = topic.unwrap_or(selection);
+    let all = 0..admin.describe_topic(topic).await?.partitions.len() as i32;
+    let Some(numbers) = numbers else {
+        return Ok(all.map(|number| (topic.to_owned(), number)).collect());
+    };
+    let partition = |text: &str| match text.trim().parse() {
+        Ok(number) if all.contains(&number) => Ok((topic.to_owned(), number)),
+        _ => Err(AdminError::UnknownPartition(
+            topic.to_owned(),
+            text.to_owned(),
+        )),
+    };
+    numbers.split(',').map(partition).collect()
 }
 
 async fn resolve(

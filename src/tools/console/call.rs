@@ -36,7 +36,7 @@ pub struct Call {
 /// The answer to a change.
 #[derive(Serialize, JsonSchema)]
 pub struct Changed {
-    /// The command that does the same; empty if there is none.
+    /// The command that does the same.
     pub command: String,
     /// What has happened, or in a dry run what would.
     pub notes: Vec<String>,

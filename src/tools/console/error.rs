@@ -122,6 +122,7 @@ impl From<AdminError> for ApiError {
     fn from(error: AdminError) -> ApiError {
         match error {
             AdminError::Client(error) => error.into(),
+            AdminError::UnknownPartition(..) => ApiError::not_found(error),
             error => ApiError::conflict(error),
         }
     }

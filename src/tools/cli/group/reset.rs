@@ -14,7 +14,7 @@ use klamm_model::{Offset, Timestamp};
 pub struct Args {
     /// The group's ID
     group: String,
-    /// Only this topic; may be repeated [default: all topics in which the group has offsets]
+    /// Only this topic, or some of its partitions as in orders:0,2; may be repeated [default: all topics in which the group has offsets]
     #[arg(short, long = "topic", value_name = "TOPIC")]
     topics: Vec<String>,
     /// To the first record

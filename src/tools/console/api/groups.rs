@@ -247,10 +247,12 @@ struct OffsetChange {
 }
 
 pub async fn reset(call: &Call, input: ResetGroup) -> Result<Reset> {
-    let (admin, name, topics) = (&call.admin, &input.name, input.topic.as_slice());
-    if input.partition.is_some() && topics.is_empty() {
-        return Err(ApiError::invalid("A partition needs a topic"));
-    }
+    let topic = match (input.topic, input.partition) {
+        (Some(topic), Some(partition)) => Some(format!("{topic}:{partition}")),
+        (None, Some(_)) => return Err(ApiError::invalid("A partition needs a topic")),
+        (topic, None) => topic,
+    };
+    let (admin, name, topics) = (&call.admin, &input.name, topic.as_slice());
     let is_queue = matches!(admin.describe_queue(name).await, Ok(Some(_)));
     let command = Command::new(if is_queue {
         "queue reset"
@@ -259,23 +261,13 @@ pub async fn reset(call: &Call, input: ResetGroup) -> Result<Reset> {
     });
     let (target, command) = target(
         input.to.trim(),
-        command.operand(name).options("--topic", &input.topic),
+        command.operand(name).options("--topic", topics),
     )?;
-    let mut plan = match is_queue {
+    let plan = match is_queue {
         true => offsets::plan_queue_reset(admin, name, topics, target).await?,
         false => offsets::plan_reset(admin, name, topics, target).await?,
     };
-    let mut command = command.flag("--execute").to_string();
-    if let Some(partition) = input.partition {
-        plan.retain(|it| it.partition == partition);
-        if plan.is_empty() {
-            return Err(ApiError::not_found(format!(
-                "The topic has no partition {partition}"
-            )));
-        }
-        // It would reset the whole topic.
-        command.clear();
-    }
+
     if let Target::Offset(offset) = target {
         check_not_timestamp(offset, plan.iter().map(|it| it.to)).map_err(ApiError::invalid)?;
     }
@@ -286,7 +278,7 @@ pub async fn reset(call: &Call, input: ResetGroup) -> Result<Reset> {
         }
         Ok(vec![format!("Reset {}.", plural(plan.len(), "offset"))])
     };
-    let changed = call.change(command, reset).await?;
+    let changed = call.change(command.flag("--execute"), reset).await?;
     let offsets = plan.into_iter().map(|change| OffsetChange {
         topic: change.topic,
         partition: change.partition,

@@ -138,9 +138,9 @@ function focusField(field) {
   if (field) queueMicrotask(() => document.getElementsByName(field.name)[0]?.focus());
 }
 
-/** @param {string} text A command; empty if there is none. */
+/** @param {string} text A command. */
 export function equivalent(text) {
-  return text && h('div.equivalent', null, h('small', null, 'The same on the command line'), command(text));
+  return h('div.equivalent', null, h('small', null, 'The same on the command line'), command(text));
 }
 
 /** The lines `name=value` of a text area. @param {string} text @returns {[string, string][]} */
