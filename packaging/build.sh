@@ -50,6 +50,7 @@ cp -r "$root"/usr/bin/* "$root/usr/share/man" packaging/*.service "${documents[@
 mkdir "$work/$name/completions"
 find "$root/usr/share" -path '*completions*' -type f -exec cp -t "$work/$name/completions" {} +
 mv "$work/$name/completions/klamm" "$work/$name/completions/klamm.bash"
+chmod -R u=rwX,go=rX "$work"/*
 tar -C "$work" --owner=0 --group=0 -czf "$output/$name.tar.gz" "$name"
 echo "$output/$name.tar.gz"
 
@@ -71,7 +72,7 @@ install -m 755 packaging/postinst packaging/prerm "$root/DEBIAN"
 echo /etc/klamm/klamm.toml >"$root/DEBIAN/conffiles"
 cat >"$root/DEBIAN/control" <<END
 Package: klamm
-Version: $version
+Version: ${version/-/\~}
 Architecture: $architecture
 Maintainer: The Klamm developers <klamm@localhost>
 Depends: $libraries, adduser, procps, tzdata

@@ -74,7 +74,7 @@ copy_jars() {
 
 # start_dev OPTION…: starts `klamm dev`, and exports its addresses. It ends with this script, or with stop_dev.
 start_dev() {
-    unset KLAMM_CLIENT_PROFILE KLAMM_USERNAME KLAMM_DEV
+    unset KLAMM_DEV
     exec {dev_output}< <(exec "$KLAMM" dev "$@")
     dev_pid=$!
     eval "$(sed '/^#/q' <&$dev_output)"

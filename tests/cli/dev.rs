@@ -45,7 +45,12 @@ impl Sandbox {
 
     /// Returns with the first line of output.
     fn start(&self, script: &str) -> (Child, String) {
-        let mut child = self.shell(script).stdout(Stdio::piped()).spawn().unwrap();
+        let mut child = self
+            .shell(script)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()
+            .unwrap();
         let line = BufReader::new(child.stdout.as_mut().unwrap())
             .lines()
             .next();
@@ -100,7 +105,7 @@ fn a_command_gets_the_addresses_and_stdin_and_its_exit_code_is_returned() {
 fn the_settings_and_the_login_of_a_real_cluster_are_not_used() {
     let sandbox = Sandbox::new();
     let output = sandbox.run(
-        r#"export KLAMM__NODE__DATA_DIR="$TMPDIR/data" KLAMM__REMOTE__URL="$TMPDIR/bucket" KLAMM_CLIENT_PROFILE=/none
+        r#"export KLAMM__NODE__DATA_DIR="$TMPDIR/data" KLAMM__REMOTE__URL="$TMPDIR/bucket" KLAMM_CLIENT_PROFILE=/none KLAMM_TOKEN=x
            "$KLAMM" dev -- "$KLAMM" topic create t"#,
     );
     assert!(output.status.success(), "{}", stderr(&output));
@@ -111,7 +116,7 @@ fn the_settings_and_the_login_of_a_real_cluster_are_not_used() {
 #[test]
 fn a_signal_ends_everything() {
     let sandbox = Sandbox::new();
-    for sent in [Signal::INT, Signal::TERM, Signal::HUP] {
+    for sent in [Signal::INT, Signal::TERM, Signal::HUP, Signal::USR1] {
         let (mut dev, line) = sandbox.start(r#"exec "$KLAMM" dev"#);
         assert!(line.starts_with("export KAFKA_BOOTSTRAP_SERVERS='127.0.0.1:"));
         signal(&dev, sent);
@@ -132,6 +137,16 @@ fn a_terminated_command_still_has_its_broker_while_it_shuts_down() {
     signal(&dev, Signal::TERM);
     assert_eq!(dev.wait().unwrap().code(), Some(7));
     assert!(sandbox.is_clean());
+}
+
+#[test]
+fn ctrl_c_reaches_a_command_that_has_left_the_process_group() {
+    let sandbox = Sandbox::new();
+    let (mut terminal, _) = sandbox.start(
+        r#"exec script --quiet --return /dev/null --command 'exec "$KLAMM" dev -- setsid sh -c "echo started; exec sleep 60"'"#,
+    );
+    terminal.stdin.as_mut().unwrap().write_all(b"\x03").unwrap();
+    assert_eq!(terminal.wait().unwrap().code(), Some(130));
 }
 
 #[test]
@@ -205,9 +220,22 @@ fn records_survive_each_kind_of_fault() {
     assert_eq!(http::get(node.http, "/subjects").0, 200);
 
     let paused = cluster.leader("t", 0).unwrap();
+    cluster
+        .run(&[
+            "topic",
+            "create",
+            "single",
+            "--replicas",
+            &paused.to_string(),
+        ])
+        .unwrap();
     cluster.pause(paused).unwrap();
-    assert_ne!(cluster.leader("t", 0).unwrap(), paused);
-    cluster.resume(paused).unwrap();
+    thread::scope(|scope| {
+        let waiting = scope.spawn(|| cluster.leader("single", 0).unwrap());
+        assert_ne!(cluster.leader("t", 0).unwrap(), paused);
+        cluster.resume(paused).unwrap();
+        assert_eq!(waiting.join().unwrap(), paused);
+    });
     cluster.restart(paused).unwrap();
     write("c");
 

@@ -76,5 +76,14 @@ def test_a_killed_interpreter_leaves_nothing_behind():
         time.sleep(0.02)
 
 
+def test_a_forked_child_leaves_the_cluster_running():
+    script = """import klamm, os
+with klamm.Cluster() as broker:
+    if os.fork():
+        os.wait()
+        print(broker.run("topic", "create", "orders"))"""
+    assert "created orders" in subprocess.check_output([sys.executable, "-c", script], text=True, timeout=60)
+
+
 def test_the_package_is_marked_as_typed():
     assert (resources.files("klamm") / "py.typed").is_file()

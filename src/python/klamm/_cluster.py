@@ -15,7 +15,7 @@ from pathlib import Path
 Settings = Mapping[str, "str | int | bool | Path"]
 
 # With these, the command line would use another cluster's address or credentials.
-_LOGIN_VARIABLES = ("KLAMM_CLIENT_PROFILE", "KLAMM_USERNAME")
+_LOGIN_VARIABLES = ("KLAMM_CLIENT_PROFILE", "KLAMM_USERNAME", "KLAMM_PASSWORD", "KLAMM_TOKEN")
 
 
 class KlammError(RuntimeError):
@@ -51,6 +51,7 @@ class Cluster:
 
     def __init__(self, nodes: int = 1, settings: Settings | None = None) -> None:
         self._binary = _find_binary()
+        self._owner = os.getpid()
         options = [f"--set={key}={value}" for key, value in (settings or {}).items()]
         self._process = subprocess.Popen(
             [self._binary, "dev", "--output=json", f"--nodes={nodes}", *options],
@@ -116,12 +117,12 @@ class Cluster:
         self.run("dev", "resume", node)
 
     def restart(self, node: int) -> None:
-        """Shuts the node down if it runs, and starts it again. If a majority runs then, waits until it is in sync."""
+        """Shuts the node down if it is running, and starts it. Given a majority, waits until it is in sync."""
         self.run("dev", "restart", node)
 
     def stop(self) -> None:
-        """Ends all nodes, and removes their data."""
-        if self._process.returncode is None:
+        """Ends all nodes, and removes their data. In a forked child, it does nothing."""
+        if self._process.returncode is None and os.getpid() == self._owner:
             self._process.terminate()
             sys.stderr.write(self._process.communicate()[1])
 

@@ -11,7 +11,7 @@ mod settings;
 use std::ffi::OsString;
 use std::process::{Command, ExitCode};
 
-use klamm_dev::Addresses;
+use klamm_dev::{Addresses, LOGIN_VARIABLES};
 use klamm_model::plural;
 
 use crate::error::CliError;
@@ -57,7 +57,7 @@ pub async fn run(args: Args) -> Result<ExitCode, CliError> {
     let control = Control::bind().await.map_err(port::unavailable)?;
     let mut cluster = tokio::select! {
         cluster = Cluster::start(args.nodes, &args.set) => cluster?,
-        _ = lifetime.next_stop() => return Err(CliError::Interrupted),
+        _ = lifetime.next_signal() => return Err(CliError::Interrupted),
     };
     let addresses = cluster.addresses(control.address);
     let session = async {
@@ -71,7 +71,7 @@ pub async fn run(args: Args) -> Result<ExitCode, CliError> {
             // On one line, so that a program knows when it has all of it.
             Format::Json => print_with(|out| out.json(&addresses))?,
         }
-        lifetime.next_stop().await;
+        lifetime.next_signal().await;
         Ok(ExitCode::SUCCESS)
     };
     tokio::select! {
@@ -85,6 +85,7 @@ fn shell_script(addresses: &Addresses) -> Text {
     let export =
         |(name, value): (_, &String)| format!("export {name}='{}'", value.replace('\'', r"'\''"));
     let mut text = Text::from_iter(addresses.environment.iter().map(export));
+    text.push(format!("unset {}", LOGIN_VARIABLES.join(" ")));
     text.push(format!(
         "# Running {} until Ctrl-C. The console is at {}/console/",
         plural(addresses.nodes.len(), "node"),

@@ -4,25 +4,31 @@ use std::future::pending;
 use std::io::{self, stdin, Read};
 use std::os::fd::AsFd;
 
-use rustix::process::getpgrp;
+use rustix::process::{getpgrp, Signal};
 use rustix::termios::{tcgetattr, tcgetpgrp, tcsetattr, LocalModes, OptionalActions, Termios};
 use tokio::signal::unix::{signal, SignalKind};
 use tokio::task::spawn_blocking;
+use tokio::time::{sleep, Duration};
+
+const FOREGROUND_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Whether this process gets the terminal's keys and signals.
 pub fn is_in_foreground(terminal: impl AsFd) -> bool {
-    tcgetpgrp(terminal) == Ok(getpgrp())
+    tcgetpgrp(terminal).is_ok_and(|group| group == getpgrp())
 }
 
 /// Waits until the user presses `q`. Without a terminal on stdin, it never returns.
 pub async fn quit_key() {
-    if !is_in_foreground(stdin()) || read_until_quit().await.is_err() {
+    while !is_in_foreground(stdin()) {
+        sleep(FOREGROUND_CHECK_INTERVAL).await;
+    }
+    if read_until_quit().await.is_err() {
         pending().await
     }
 }
 
 async fn read_until_quit() -> io::Result<()> {
-    let mut continued = signal(SignalKind::from_raw(rustix::process::Signal::CONT.as_raw()))?;
+    let mut continued = signal(Signal::CONT.as_raw().into())?;
     // Its default action wouldn't restore the terminal.
     let mut terminated = signal(SignalKind::terminate())?;
     let saved = SavedMode(tcgetattr(stdin())?);

@@ -8,7 +8,13 @@ use std::process::Command;
 use serde::{Deserialize, Serialize};
 
 /// With these, the command line would use another cluster's address or credentials.
-const LOGIN_VARIABLES: [&str; 2] = ["KLAMM_CLIENT_PROFILE", "KLAMM_USERNAME"];
+#[doc(hidden)]
+pub const LOGIN_VARIABLES: [&str; 4] = [
+    "KLAMM_CLIENT_PROFILE",
+    "KLAMM_USERNAME",
+    "KLAMM_PASSWORD",
+    "KLAMM_TOKEN",
+];
 
 /// How to reach a temporary cluster. Restarts don't change it.
 #[derive(Clone, Debug, Deserialize, Serialize)]

@@ -23,7 +23,7 @@ use std::process::{Child, Command, Output, Stdio};
 
 use rustix::process::{kill_process, Pid, Signal};
 
-pub use addresses::{Addresses, Node};
+pub use addresses::{Addresses, Node, LOGIN_VARIABLES};
 
 /// The options of a [`Cluster`].
 #[derive(Clone, Debug)]
@@ -155,7 +155,7 @@ impl Cluster {
         self.control("resume", node)
     }
 
-    /// Shuts the node down if it runs, and starts it again. If a majority runs then, this waits until the node is in sync.
+    /// Shuts the node down if it is running, and starts it. Given a majority, this waits until the node is in sync.
     pub fn restart(&self, node: i32) -> io::Result<()> {
         self.control("restart", node)
     }

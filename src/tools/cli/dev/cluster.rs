@@ -1,14 +1,13 @@
 //! Starts and restarts the nodes, and waits until they are ready.
 
-use std::future::Future;
-use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
+use std::{env, io};
 
 use rustix::process::Signal;
 use tokio::time::{sleep, timeout, Instant};
 
-use klamm_client::Client;
+use klamm_client::{Admin, Client, ClientError};
 use klamm_dev::{Addresses, Node};
 use klamm_rest::Endpoint;
 
@@ -20,7 +19,7 @@ use crate::error::CliError;
 use crate::health;
 
 /// How long a start or an election may take on an overloaded machine.
-const WAIT_MAX: Duration = Duration::from_secs(60);
+pub const WAIT_MAX: Duration = Duration::from_secs(60);
 /// A request may go to a paused node, and is repeated after this time.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
@@ -35,6 +34,9 @@ pub struct Cluster {
 impl Cluster {
     /// Returns when each node is ready, and knows that the others are.
     pub async fn start(count: i32, overrides: &[(String, String)]) -> Result<Cluster, CliError> {
+        // Once an upgrade has replaced the file, the system no longer tells its path.
+        let program =
+            env::current_exe().map_err(|error| CliError::io("can't find this program", error))?;
         let directory = Directory::create()
             .map_err(|error| CliError::io("can't create a temporary directory", error))?;
         let ports: io::Result<Vec<_>> = (0..4 * count).map(|_| Port::reserve()).collect();
@@ -48,7 +50,7 @@ impl Cluster {
             .map(|((id, peer), listeners)| {
                 let node = Node::new(id, *listeners, directory.path());
                 let settings = settings.of_node(&node, *peer);
-                NodeProcess::new(node, settings)
+                NodeProcess::new(node, program.clone(), settings)
             });
         let mut cluster = Cluster {
             nodes: nodes.collect(),
@@ -102,38 +104,31 @@ impl Cluster {
         }
     }
 
-    /// Waits until a running node leads the partition.
-    pub async fn leader(&mut self, topic: &str, partition: i32) -> Result<i32, CliError> {
+    /// `None` unless a running node is known to lead the partition now.
+    pub async fn leader(&self, topic: &str, partition: i32) -> Result<Option<i32>, CliError> {
         if !self.has_majority() {
             return Err(CliError::failed(
                 "too many nodes are down to elect a leader",
             ));
         }
         let running = self.running();
-        // The inner error is final.
-        let find = || async {
-            let client = Client::connect(running[0].native.to_string().as_str()).await?;
-            let described = match client.admin().describe_topic(topic).await {
-                Err(error) if error.is_unknown_topic() || !error.is_retriable() => {
-                    return Ok(Err(error.into()))
-                }
-                described => described?,
-            };
-            match described.partitions.iter().find(|it| it.index == partition) {
-                None => Ok(Err(CliError::failed(format!(
-                    "{topic} has no partition {partition}"
-                )))),
-                Some(found) => {
-                    let leader = running
-                        .iter()
-                        .find(|node| found.leader.is_some_and(|it| it.0 == node.id));
-                    Ok(Ok(leader
-                        .ok_or(CliError::failed("no running node leads it"))?
-                        .id))
-                }
+        let describe = async { connect(&running[0]).await?.describe_topic(topic).await };
+        let described = match timeout(ATTEMPT_TIMEOUT, describe).await {
+            Ok(Ok(described)) => described,
+            Ok(Err(error)) if error.is_unknown_topic() || !error.is_retriable() => {
+                return Err(error.into())
             }
+            _ => return Ok(None),
         };
-        self.wait_for("the partition's leader", find).await?
+        let Some(found) = described.partitions.iter().find(|it| it.index == partition) else {
+            return Err(CliError::failed(format!(
+                "{topic} has no partition {partition}"
+            )));
+        };
+        Ok(found
+            .leader
+            .map(|it| it.0)
+            .filter(|id| running.iter().any(|it| it.id == *id)))
     }
 
     fn running(&self) -> Vec<Node> {
@@ -159,18 +154,15 @@ impl Cluster {
     }
 
     /// Repeats the attempt until it succeeds, a node fails, or the time is up.
-    async fn wait_for<T, Attempt>(
+    async fn wait_for(
         &mut self,
         subject: &str,
-        attempt: impl Fn() -> Attempt,
-    ) -> Result<T, CliError>
-    where
-        Attempt: Future<Output = Result<T, CliError>>,
-    {
+        attempt: impl AsyncFn() -> Result<(), CliError>,
+    ) -> Result<(), CliError> {
         let began = Instant::now();
         loop {
             let reason = match timeout(ATTEMPT_TIMEOUT, attempt()).await {
-                Ok(Ok(value)) => return Ok(value),
+                Ok(Ok(())) => return Ok(()),
                 Ok(Err(error)) => error.to_string(),
                 Err(_) => "no answer".to_owned(),
             };
@@ -189,8 +181,7 @@ impl Cluster {
 
 /// Fails unless the node knows of this many active brokers.
 async fn check_brokers(node: &Node, expected: usize) -> Result<(), CliError> {
-    let client = Client::connect(node.native.to_string().as_str()).await?;
-    let brokers = client.admin().describe_cluster().await?.brokers;
+    let brokers = connect(node).await?.describe_cluster().await?.brokers;
     match brokers.iter().filter(|it| !it.is_fenced).count() {
         active if active == expected => Ok(()),
         active => Err(CliError::failed(format!(
@@ -198,4 +189,10 @@ async fn check_brokers(node: &Node, expected: usize) -> Result<(), CliError> {
             node.id
         ))),
     }
+}
+
+async fn connect(node: &Node) -> Result<Admin, ClientError> {
+    Ok(Client::connect(node.native.to_string().as_str())
+        .await?
+        .admin())
 }

@@ -11,14 +11,15 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::time::{sleep, timeout};
+use tokio::time::{sleep, timeout, Instant};
 
-use super::cluster::Cluster;
+use super::cluster::{Cluster, WAIT_MAX};
 use crate::error::CliError;
 use crate::output::{print, warn};
 
 const MESSAGE_BYTES_MAX: u64 = 64 << 10;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(20);
 const EXIT_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 #[derive(Debug, clap::Subcommand, Deserialize, Serialize)]
@@ -49,8 +50,13 @@ pub struct Target {
     node: i32,
 }
 
-/// A node's ID to print, or an error message.
-type Reply = Result<Option<i32>, String>;
+#[derive(Deserialize, Serialize)]
+enum Reply {
+    Done,
+    /// With `None` the caller asks again, since the partition may be waiting for another action.
+    Leader(Option<i32>),
+    Failed(String),
+}
 
 /// Sends the action to the cluster in `KLAMM_DEV`.
 pub async fn request(action: &Action) -> Result<(), CliError> {
@@ -62,17 +68,25 @@ pub async fn request(action: &Action) -> Result<(), CliError> {
             "set KLAMM_DEV to the address that `klamm dev` has printed".into(),
         ));
     };
-    let exchange = async {
-        let mut stream = TcpStream::connect(address).await?;
-        send(&mut stream, action).await?;
-        receive::<Reply>(&mut stream).await
-    };
-    let reply = exchange
-        .await
-        .map_err(|error| CliError::io(format!("no `klamm dev` answers at {address}"), error))?;
-    reply
-        .map_err(CliError::Failed)?
-        .map_or(Ok(()), |id| print(&id.to_string()))
+    let unreachable = |error| CliError::io(format!("no `klamm dev` answers at {address}"), error);
+    let deadline = Instant::now() + WAIT_MAX;
+    while Instant::now() < deadline {
+        match exchange(address, action).await.map_err(unreachable)? {
+            Reply::Done => return Ok(()),
+            Reply::Leader(Some(id)) => return print(&id.to_string()),
+            Reply::Leader(None) => sleep(LEADER_POLL_INTERVAL).await,
+            Reply::Failed(reason) => return Err(CliError::Failed(reason)),
+        }
+    }
+    Err(CliError::failed(
+        "timed out waiting for a running node to lead the partition",
+    ))
+}
+
+async fn exchange(address: SocketAddr, action: &Action) -> io::Result<Reply> {
+    let mut stream = TcpStream::connect(address).await?;
+    send(&mut stream, action).await?;
+    receive(&mut stream).await
 }
 
 pub struct Control {
@@ -109,23 +123,23 @@ impl Control {
 
 async fn answer(mut stream: TcpStream, cluster: &mut Cluster) -> io::Result<()> {
     let action = timeout(REQUEST_TIMEOUT, receive(&mut stream)).await??;
-    let reply: Reply = carry_out(action, cluster)
+    let reply = carry_out(action, cluster)
         .await
-        .map_err(|error| error.to_string());
+        .unwrap_or_else(|error| Reply::Failed(error.to_string()));
     send(&mut stream, &reply).await
 }
 
-async fn carry_out(action: Action, cluster: &mut Cluster) -> Result<Option<i32>, CliError> {
+async fn carry_out(action: Action, cluster: &mut Cluster) -> Result<Reply, CliError> {
     match action {
         Action::Kill(Target { node }) => cluster.node(node)?.kill(),
         Action::Pause(Target { node }) => cluster.node(node)?.pause()?,
         Action::Resume(Target { node }) => cluster.node(node)?.resume()?,
         Action::Restart(Target { node }) => cluster.restart(node).await?,
         Action::Leader { topic, partition } => {
-            return cluster.leader(&topic, partition).await.map(Some)
+            return cluster.leader(&topic, partition).await.map(Reply::Leader)
         }
     }
-    Ok(None)
+    Ok(Reply::Done)
 }
 
 async fn send(stream: &mut TcpStream, message: &impl Serialize) -> io::Result<()> {

@@ -6,7 +6,8 @@ use std::os::unix::process::{parent_id, ExitStatusExt};
 use std::process::{Child, Command, ExitCode, ExitStatus};
 use std::time::Duration;
 
-use rustix::process::{kill_process, Pid, Signal};
+use futures_util::future::{select_all, FutureExt};
+use rustix::process::{getpgid, getpgrp, kill_process, Pid, Signal};
 use tokio::signal::unix::{self, SignalKind};
 use tokio::time::{sleep, sleep_until, Instant};
 
@@ -25,27 +26,30 @@ const EXIT_NOT_EXECUTABLE: u8 = 126;
 const EXIT_NOT_FOUND: u8 = 127;
 const EXIT_SIGNAL_BASE: i32 = 128;
 
+/// These tell the command to end. A debugger, a shell or a server may continue after the others.
+const ENDING_SIGNALS: [Signal; 2] = [Signal::TERM, Signal::HUP];
+const KEYBOARD_SIGNALS: [Signal; 2] = [Signal::INT, Signal::QUIT];
+const USER_SIGNALS: [Signal; 2] = [Signal::USR1, Signal::USR2];
+
 pub struct Lifetime {
     parent: u32,
-    interrupt: unix::Signal,
-    quit: unix::Signal,
-    terminate: unix::Signal,
-    hangup: unix::Signal,
+    signals: Vec<(Signal, unix::Signal)>,
 }
 
 impl Lifetime {
     pub fn new() -> io::Result<Lifetime> {
+        let subscribe = |signal: Signal| Ok((signal, unix::signal(signal.as_raw().into())?));
+        let signals = [ENDING_SIGNALS, KEYBOARD_SIGNALS, USER_SIGNALS]
+            .into_iter()
+            .flatten();
         Ok(Lifetime {
             parent: parent_id(),
-            interrupt: unix::signal(SignalKind::interrupt())?,
-            quit: unix::signal(SignalKind::quit())?,
-            terminate: unix::signal(SignalKind::terminate())?,
-            hangup: unix::signal(SignalKind::hangup())?,
+            signals: signals.map(subscribe).collect::<io::Result<_>>()?,
         })
     }
 
     /// Waits for a signal. The end of the parent counts as SIGTERM.
-    pub async fn next_stop(&mut self) -> Signal {
+    pub async fn next_signal(&mut self) -> Signal {
         // The kernel's signal for this would already come when the parent's thread ends.
         let orphaned = async {
             while parent_id() == self.parent {
@@ -53,11 +57,12 @@ impl Lifetime {
             }
             self.parent = parent_id();
         };
+        let receivers = self
+            .signals
+            .iter_mut()
+            .map(|(signal, it)| Box::pin(it.recv().map(|_| *signal)));
         tokio::select! {
-            _ = self.interrupt.recv() => Signal::INT,
-            _ = self.quit.recv() => Signal::QUIT,
-            _ = self.terminate.recv() => Signal::TERM,
-            _ = self.hangup.recv() => Signal::HUP,
+            (signal, ..) = select_all(receivers) => signal,
             () = orphaned => Signal::TERM,
         }
     }
@@ -97,18 +102,24 @@ impl Lifetime {
             }
             let signal = tokio::select! {
                 _ = child_events.recv() => continue,
-                signal = self.next_stop() => signal,
+                signal = self.next_signal() => signal,
                 () = sleep_until(deadline.unwrap_or_else(Instant::now)), if deadline.is_some() => {
                     return child.kill().and_then(|()| child.wait());
                 }
             };
-            // A debugger or a shell continues after these. If they came from the terminal, the command has them too.
-            if ![Signal::INT, Signal::QUIT].contains(&signal) {
+            let process = Pid::from_child(&child);
+            if ENDING_SIGNALS.contains(&signal) {
                 deadline.get_or_insert(Instant::now() + GRACE_PERIOD);
-            } else if File::open("/dev/tty").is_ok_and(is_in_foreground) {
-                continue;
             }
-            kill_process(Pid::from_child(&child), signal)?;
+            // A second Ctrl-C would abort the command's teardown.
+            if !(KEYBOARD_SIGNALS.contains(&signal) && shares_the_keyboard(process)) {
+                kill_process(process, signal)?;
+            }
         }
     }
+}
+
+/// Whether the terminal sends its signals to that process as well as to this one.
+fn shares_the_keyboard(process: Pid) -> bool {
+    File::open("/dev/tty").is_ok_and(is_in_foreground) && getpgid(Some(process)) == Ok(getpgrp())
 }

@@ -1,9 +1,10 @@
 //! One `klamm server` as a child process.
 
 use std::fs::{self, File};
+use std::io;
 use std::os::unix::process::CommandExt;
+use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
-use std::{env, io};
 
 use rustix::io::retry_on_intr;
 use rustix::process::{kill_process, waitid, Pid, Signal, WaitId, WaitIdOptions};
@@ -16,15 +17,17 @@ use crate::error::CliError;
 /// Dropping it kills the process.
 pub struct NodeProcess {
     pub node: klamm_dev::Node,
+    program: PathBuf,
     settings: Settings,
     process: Option<Child>,
     is_paused: bool,
 }
 
 impl NodeProcess {
-    pub fn new(node: klamm_dev::Node, settings: Settings) -> NodeProcess {
+    pub fn new(node: klamm_dev::Node, program: PathBuf, settings: Settings) -> NodeProcess {
         NodeProcess {
             node,
+            program,
             settings,
             process: None,
             is_paused: false,
@@ -51,7 +54,7 @@ impl NodeProcess {
             .create(true)
             .append(true)
             .open(&self.node.log_file)?;
-        let mut command = Command::new(env::current_exe()?);
+        let mut command = Command::new(&self.program);
         self.settings.apply_to(&mut command);
         platform().signal_when_orphaned(&mut command, Signal::KILL);
         command
