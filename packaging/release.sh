@@ -45,19 +45,21 @@ check_requirements() {
     fi
 }
 
-# This compiles klamm. maturin fails if it needs a newer glibc.
+# maturin fails if the binary needs a newer glibc.
 build_wheel() (
     packaging/licenses.py "$triple" klamm >src/python/THIRD-PARTY-LICENSES
     cd src/python
-    maturin build --zig --compatibility "manylinux_${glibc/./_}" --target "$triple" --target-dir "$target_dir" --out "$output"
+    maturin build --zig --compatibility "manylinux_${glibc/./_}" --target "$triple" --target-dir "$target_dir" \
+        --compression-level 9 --out "$output"
 )
 
 build_packages() {
-    # In a directory of its own, since Cargo would compile the shared dependencies again for each tool's linker.
-    CARGO_PROFILE_DIST_STRIP=symbols cargo zigbuild --locked --profile dist --package klamm-sql \
-        --target "$triple.$glibc" --target-dir "$target_dir/sql"
-    KLAMM_TARGET=$triple KLAMM_EMULATOR=$emulator \
-        packaging/build.sh "$output" "$target_dir/$triple/dist/klamm" "$target_dir/sql/$triple/dist/klamm-sql"
+    local package
+    # Built separately, or the broker's dependencies would get the features that DataFusion turns on.
+    for package in klamm klamm-sql; do
+        cargo zigbuild --locked --profile dist --package $package --target "$triple.$glibc" --target-dir "$target_dir"
+    done
+    KLAMM_TARGET=$triple KLAMM_EMULATOR=$emulator packaging/build.sh "$output" "$target_dir/$triple"/dist/{klamm,klamm-sql}
 }
 
 only_wheel=false machines=()
