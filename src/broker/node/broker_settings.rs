@@ -99,7 +99,7 @@ const SETTINGS: &[Setting] = &[
     Setting {
         name: "group.coordinator.rebalance.protocols",
         kind: ConfigKind::List,
-        value: |_| text("classic,consumer"),
+        value: |_| text("classic,consumer,streams"),
         doc: "The supported group protocols.",
     },
     Setting {
