@@ -86,6 +86,7 @@ fn a_command_gets_the_addresses_and_stdin_and_its_exit_code_is_returned() {
             "$KLAMM" produce t
             "$KLAMM" consume t --group g --max 1
             "$KLAMM" schema list >&2
+            klamm config show | grep -q "group.streams.initial.rebalance.delay.ms  *0"
             exit 42'"#,
     );
     assert_eq!(output.status.code(), Some(42), "{}", stderr(&output));
@@ -257,6 +258,22 @@ fn mistakes_are_reported_with_their_cause() {
         (
             builder().set("Node.Data_Dir", "/").start().err(),
             "depends on node.data_dir",
+        ),
+        (
+            builder().set("num.partitions", 2).start().err(),
+            "did you mean topics.num_partitions?",
+        ),
+        (
+            builder().set("listeners", "PLAINTEXT://:1").start().err(),
+            "picks free ports",
+        ),
+        (
+            builder().set("listeners.kafka", 1).start().err(),
+            "no key listeners.kafka",
+        ),
+        (
+            builder().set("log.flush", "never").start().err(),
+            "node 1 has failed: config key log.flush",
         ),
         (builder().nodes(10).start().err(), "1..=9"),
         (

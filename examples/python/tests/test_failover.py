@@ -5,7 +5,7 @@ def test_nothing_is_lost_when_the_leader_dies(klamm_cluster):
     config = {"bootstrap.servers": klamm_cluster.bootstrap_servers}
     producer = Producer(config | {"enable.idempotence": True})
     for number in range(1000):
-        producer.produce("orders", str(number))
+        producer.produce("orders", str(number), partition=0)
         if number == 500:
             klamm_cluster.kill(klamm_cluster.leader("orders"))
         assert producer.flush(30) == 0

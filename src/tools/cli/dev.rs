@@ -8,6 +8,7 @@ mod node;
 mod port;
 mod settings;
 
+use std::env;
 use std::ffi::OsString;
 use std::process::{Command, ExitCode};
 
@@ -20,7 +21,7 @@ use cluster::Cluster;
 use control::Control;
 use lifetime::Lifetime;
 
-/// Run a temporary broker or cluster on free ports, for tests and trials
+/// Run a temporary broker or cluster on free ports, for tests and experiments
 ///
 /// It prints its addresses, and runs until Ctrl-C or until its parent process ends. Then all its data is removed.
 ///
@@ -62,9 +63,11 @@ pub async fn run(args: Args) -> Result<ExitCode, CliError> {
     let addresses = cluster.addresses(control.address);
     let session = async {
         if let [program, arguments @ ..] = &args.command[..] {
-            return lifetime
-                .run(addresses.apply_to(Command::new(program).args(arguments)))
-                .await;
+            let mut command = Command::new(program);
+            command
+                .args(arguments)
+                .envs(path_with_klamm().map(|it| ("PATH", it)));
+            return lifetime.run(addresses.apply_to(&mut command)).await;
         }
         match args.output.output {
             Format::Table => print_text(&shell_script(&addresses))?,
@@ -78,6 +81,12 @@ pub async fn run(args: Args) -> Result<ExitCode, CliError> {
         outcome = session => outcome,
         never = control.serve(&mut cluster) => match never {},
     }
+}
+
+/// Lets the command find `klamm` even if that was started by its path.
+fn path_with_klamm() -> Option<OsString> {
+    let own = env::current_exe().ok()?.parent()?.to_owned();
+    env::join_paths(env::split_paths(&env::var_os("PATH")?).chain([own])).ok()
 }
 
 /// For pasting into another terminal. The comment is its last line.

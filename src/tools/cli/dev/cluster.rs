@@ -7,8 +7,9 @@ use std::{env, io};
 use rustix::process::Signal;
 use tokio::time::{sleep, timeout, Instant};
 
-use klamm_client::{Admin, Client, ClientError};
+use klamm_client::{Admin, Client, ClientError, ConfigScope};
 use klamm_dev::{Addresses, Node};
+use klamm_protocol::incremental_alter_configs::AlterConfigOp;
 use klamm_rest::Endpoint;
 
 use super::directory::Directory;
@@ -66,6 +67,10 @@ impl Cluster {
                 })
                 .await?;
         }
+        let first = cluster.nodes[0].node.clone();
+        cluster
+            .wait_for("the settings of groups", || remove_streams_delay(&first))
+            .await?;
         Ok(cluster)
     }
 
@@ -78,7 +83,7 @@ impl Cluster {
         let count = self.nodes.len();
         let found = self.nodes.iter_mut().find(|it| it.node.id == id);
         found.ok_or_else(|| {
-            CliError::failed(format!("there is no node {id}: the IDs are 1 to {count}"))
+            CliError::failed(format!("there is no node {id}: the highest ID is {count}"))
         })
     }
 
@@ -189,6 +194,19 @@ async fn check_brokers(node: &Node, expected: usize) -> Result<(), CliError> {
             node.id
         ))),
     }
+}
+
+/// Unlike the initial delay of consumer groups, this one has no key in the config file.
+async fn remove_streams_delay(node: &Node) -> Result<(), CliError> {
+    let change = (
+        "group.streams.initial.rebalance.delay.ms".into(),
+        AlterConfigOp::Set,
+        Some("0".into()),
+    );
+    Ok(connect(node)
+        .await?
+        .alter_configs_of(&ConfigScope::AllBrokers, &[change])
+        .await?)
 }
 
 async fn connect(node: &Node) -> Result<Admin, ClientError> {

@@ -1,4 +1,4 @@
-//! A free port that stays reserved for a node, also while that is down.
+//! A free port that stays reserved for a node, even while the node is down.
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};

@@ -8,6 +8,8 @@ use std::process::Command;
 
 use uuid::Uuid;
 
+use klamm_config::{Config, ConfigError};
+
 use crate::output::{joined, warn};
 
 const VARIABLE_PREFIX: &str = "KLAMM__";
@@ -23,14 +25,53 @@ pub fn parse(text: &str) -> Result<(String, String), String> {
         .ok_or("expected KEY=VALUE, such as topics.num_partitions=3")?;
     let key = key.trim().to_lowercase().replace("__", ".");
     match Vec::from_iter(key.split('.'))[..] {
-        ["node", "id" | "data_dir"]
-        | ["cluster", "nodes" | "voters" | "voter_count" | "secret" | "secret_file"]
-        | ["listeners", "kafka" | "native" | "http" | "peer", "bind" | "advertised" | "enabled" | "protocol"]
+        ["node", "id" | "data_dir", ..]
+        | ["cluster", "nodes" | "voters" | "voter_count" | "secret" | "secret_file", ..]
+        | ["listeners", "kafka" | "native" | "http" | "peer", "bind" | "advertised" | "enabled" | "protocol", ..]
         | ["listeners", "native" | "http", "tls" | "authentication"] => Err(format!(
             "`klamm dev` depends on {key}. To change it, use `klamm server`"
         )),
-        _ => Ok((key, value.trim().to_owned())),
+        ["listeners"] | ["advertised", "listeners"] => {
+            Err("`klamm dev` picks free ports. For fixed ones, use `klamm server`".into())
+        }
+        _ => check_key(&key).map(|()| (key.clone(), value.trim().to_owned())),
     }
+}
+
+/// Its value may depend on other keys, so the nodes check that.
+fn check_key(key: &str) -> Result<(), String> {
+    let is_section =
+        !key.contains('.') || (key.starts_with("listeners.") && key.matches('.').count() == 1);
+    let parsed = Config::parse(None, [(variable(key), String::new())]);
+    if Config::has_key(key)
+        || !(is_section || matches!(parsed, Err(ConfigError::UnknownKey { .. })))
+    {
+        return Ok(());
+    }
+    let hint = match counterpart(key) {
+        Some(meant) => format!("did you mean {meant}?"),
+        None => "change Kafka's broker configs with `klamm config set` after the start".into(),
+    };
+    Err(format!("Klamm's config file has no key {key}; {hint}"))
+}
+
+/// The key for one of Kafka's broker configs, such as `topics.num_partitions` for `num.partitions`.
+fn counterpart(kafkas_name: &str) -> Option<String> {
+    let name = kafkas_name.replace('.', "_");
+    let sections = [
+        ("topics", ""),
+        ("log", "log_"),
+        ("groups", "group_"),
+        ("transactions", "transaction_"),
+    ];
+    let candidates = sections.map(|(section, prefix)| {
+        format!("{section}.{}", name.strip_prefix(prefix).unwrap_or(&name))
+    });
+    candidates.into_iter().find(|it| Config::has_key(it))
+}
+
+fn variable(key: &str) -> String {
+    format!("{VARIABLE_PREFIX}{}", key.to_uppercase().replace('.', "__"))
 }
 
 /// How many of the nodes vote on the metadata. They are the first ones.
@@ -96,10 +137,7 @@ impl Settings {
             command.env_remove(name);
         }
         for (key, value) in &self.0 {
-            command.env(
-                format!("{VARIABLE_PREFIX}{}", key.to_uppercase().replace('.', "__")),
-                value,
-            );
+            command.env(variable(key), value);
         }
     }
 

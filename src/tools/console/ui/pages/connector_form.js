@@ -49,11 +49,11 @@ async function openForm(plugin, connector) {
   openChange({
     title: connector ? `Edit ${connector.name}` : `New ${plugin.split('.').at(-1)}`,
     path: connector ? '/connector/alter' : '/connector/create',
-    warning: connector && 'After a change, the connector restarts and runs with your rights.',
+    warning: connector && 'After a change, the connector restarts and runs with your permissions.',
     fields: [
       ...(connector ? [] : [{ name: 'name', label: 'name', required: true, isWide: true }]),
       ...keys,
-      { name: 'others', label: 'Other keys', kind: 'area', hint: 'One `name=value` per line, as for transforms. `name=` removes a key.' },
+      { name: 'others', label: 'Other keys', kind: 'area', hint: 'One `key=value` per line, as for transforms. `key=` removes a key.' },
     ],
     input: (it) => (connector ? { name: connector.name, config: changes(it) } : { name: it.name, config: { [CLASS]: plugin, ...changes(it) } }),
     submit: connector ? 'Save' : 'Create',

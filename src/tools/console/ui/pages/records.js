@@ -28,7 +28,7 @@ const FILE_FORMATS = {
   // Excel needs the byte order mark to recognise UTF-8.
   CSV: {
     path: '/records/csv', extension: 'csv', type: 'text/csv', head: '\ufeffpartition,offset,timestamp,key,value,headers\r\n', newline: '\r\n',
-    about: 'For spreadsheets. Text that they would take for a formula gets an apostrophe, so this is no exact copy.',
+    about: 'For spreadsheets. Text that they would take for a formula gets an apostrophe, so this isn’t an exact copy.',
   },
 };
 
