@@ -11,6 +11,10 @@ from contextlib import suppress
 from dataclasses import dataclass
 from importlib import metadata
 from pathlib import Path
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from typing_extensions import Self
 
 Settings = Mapping[str, "str | int | bool | Path"]
 
@@ -126,7 +130,7 @@ class Cluster:
             self._process.terminate()
             sys.stderr.write(self._process.communicate()[1])
 
-    def __enter__(self) -> Cluster:
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
