@@ -49,7 +49,7 @@ measure() {
     row "$2: from the start to a record that a group has read, ms" $((start_ms + client_ms))
     if [ "$nodes" = 1 ]; then
         sleep $idle_seconds
-        row "$2: allocated memory when idle afterwards, MiB" "$(memory RssAnon)"
+        row "$2: anonymous memory when idle afterwards, MiB" "$(memory RssAnon)"
         row "$2: the same with the mapped pages of its program, MiB" "$(memory VmRSS)"
     fi
     stop "${brokers[@]}"
