@@ -55,8 +55,8 @@ impl Platform for Linux {
     ) -> io::Result<Option<usize>> {
         let parts = &mut [IoSliceMut::new(buffer)];
         match retry_on_intr(|| preadv2(file, parts, position, ReadWriteFlags::NOWAIT)) {
-            // The second means that this file system can't tell what is cached.
-            Err(Errno::AGAIN | Errno::OPNOTSUPP) => Ok(None),
+            // Some file systems can't tell what is cached, and emulators such as QEMU lack the call.
+            Err(Errno::AGAIN | Errno::NOSYS | Errno::OPNOTSUPP) => Ok(None),
             read => Ok(Some(read?)),
         }
     }
