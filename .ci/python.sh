@@ -5,10 +5,6 @@
 # shellcheck source=tests/kafka/cache.sh
 . tests/kafka/cache.sh
 
-install_ci_packages() {
-    python3 -m venv "$1" && "$1/bin/pip" install --disable-pip-version-check -r .ci/requirements.txt
-}
-
 ci_python_dir=$(python3 -VV | cached ci-python - .ci/requirements.txt)
-fill_once "$ci_python_dir" install_ci_packages
+fill_once "$ci_python_dir" install_pip .ci/requirements.txt
 PATH=$ci_python_dir/bin:$PATH

@@ -25,10 +25,6 @@ fail() {
     exit 1
 }
 
-install_tools() {
-    python3 -m venv "$1" && "$1/bin/pip" install --disable-pip-version-check -r packaging/requirements.txt
-}
-
 # select_machine MACHINE: sets triple, and emulator if this machine needs one to run its programs.
 select_machine() {
     triple=$1-unknown-linux-gnu emulator=
@@ -82,7 +78,7 @@ for machine in "${machines[@]}"; do
     check_requirements "$machine"
 done
 tools=$(python3 -VV | cached release-tools - packaging/requirements.txt)
-fill_once "$tools" install_tools
+fill_once "$tools" install_pip packaging/requirements.txt
 PATH=$tools/bin:$PATH
 
 # The checksums must not vouch for the files of an earlier build.

@@ -9,13 +9,9 @@ cd "$(dirname "$0")/../.."
 # shellcheck source=tests/kafka/cache.sh
 . tests/kafka/cache.sh
 
-install_packages() {
-    python3 -m venv "$1" && "$1/bin/pip" install --disable-pip-version-check -r benches/console/requirements.txt
-}
-
 ! lacks python3 chromium kcat >&2 || exit 1
 packages=$(python3 -VV | cached console-bench - benches/console/requirements.txt)
-fill_once "$packages" install_packages
+fill_once "$packages" install_pip benches/console/requirements.txt
 [ -n "${KLAMM_BINARY:-}" ] || cargo build --release --bin klamm
 export KLAMM_BINARY=${KLAMM_BINARY:-${CARGO_TARGET_DIR:-target}/release/klamm}
 exec "$packages/bin/python" -B benches/console/main.py "$@"

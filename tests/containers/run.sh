@@ -19,9 +19,6 @@ install_programs() {
 }
 
 libraries_dir=$({ python3 -VV 2>/dev/null || true; } | cached container-python - tests/containers/requirements.txt)
-install_libraries() {
-    python3 -m venv "$1" && "$1/bin/pip" install --disable-pip-version-check -r tests/containers/requirements.txt
-}
 
 # The tests' first process has its own network, mounts and process ids. When it ends, however that happens, the
 # kernel ends all the others and removes their namespaces.
@@ -46,7 +43,7 @@ if reason=$(machine_lacks); then
 fi
 [ "${1:-}" != check ] || exit 0
 fill_once "$programs_dir" install_programs
-fill_once "$libraries_dir" install_libraries
+fill_once "$libraries_dir" install_pip tests/containers/requirements.txt
 [ "${1:-}" != install ] || exit 0
 
 [ -n "${KLAMM_BINARY:-}" ] || cargo build --bin klamm

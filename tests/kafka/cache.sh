@@ -52,6 +52,11 @@ install_npm() {
     cp "$1"/package{,-lock}.json "$2" && (cd "$2" && npm ci --no-audit --no-fund)
 }
 
+# install_pip REQUIREMENTS DIRECTORY: makes a virtual environment with the packages in that file.
+install_pip() {
+    python3 -m venv "$2" && "$2/bin/pip" install --disable-pip-version-check -r "$1"
+}
+
 # unpack_debian PACKAGE DIRECTORY: unpacks the package and the dependencies that the machine lacks, except those of
 # web pages. Nothing is installed, so no service starts. The scripts in commands/ run its programs.
 unpack_debian() (
@@ -92,8 +97,7 @@ python_lacks() {
     ! python3 -c 'import ensurepip' 2>/dev/null && echo "python3 can't make virtual environments"
 }
 install_python() {
-    python3 -m venv "$1" &&
-        "$1/bin/pip" install --disable-pip-version-check -r $libraries/requirements.txt
+    install_pip $libraries/requirements.txt "$1"
 }
 
 go_dir=$(cached go $libraries/{go.mod,go.sum,*.go})

@@ -8,12 +8,8 @@ cd "$(dirname "$0")/../.."
 # shellcheck source=tests/kafka/cache.sh
 . tests/kafka/cache.sh
 
-install_packages() {
-    python3 -m venv "$1" && "$1/bin/pip" install --disable-pip-version-check -r tests/python/requirements.txt
-}
-
 packages=$(python3 -VV | cached wheel-tests - tests/python/requirements.txt)
-fill_once "$packages" install_packages
+fill_once "$packages" install_pip tests/python/requirements.txt
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 if [ -z "$wheel" ]; then
