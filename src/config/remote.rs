@@ -41,6 +41,8 @@ section! {
         upload_interval_ms: u64 = 60 * MINUTE_MS,
         /// How fast this node may upload. 0 means no limit.
         upload_bytes_per_second: u64 = 0,
+        /// How full the disk may get, in percent, before partitions whose uploads fail refuse writes.
+        backlog_disk_percent_max: u8 = 90,
         /// The memory for what was downloaded.
         cache_bytes: u64 = 128 * 1024 * 1024,
         /// How long a request may take, besides the time for an upload's bytes.
@@ -127,6 +129,7 @@ pub(super) fn validate(
     }: &Config,
 ) -> Result<(), ConfigError> {
     key!(remote.upload_interval_ms).interval()?;
+    key!(remote.backlog_disk_percent_max).between(1, 100)?;
     key!(remote.cache_bytes).at_least(CACHE_BYTES_MIN)?;
     key!(remote.request_timeout_ms).timeout()?;
     key!(remote.garbage_delay_ms).interval()?;

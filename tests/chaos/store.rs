@@ -88,6 +88,8 @@ impl ObjectStore {
             ("KLAMM__REMOTE__CREDENTIALS", "static".into()),
             ("KLAMM__REMOTE__ACCESS_KEY_ID", "klamm".into()),
             ("KLAMM__REMOTE__SECRET_ACCESS_KEY", "klamm-secret".into()),
+            // The machine's own disk may be nearly full.
+            ("KLAMM__REMOTE__BACKLOG_DISK_PERCENT_MAX", "100".into()),
         ]
     }
 

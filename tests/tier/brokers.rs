@@ -19,9 +19,12 @@ use crate::{poll, Output, PROBLEMS};
 pub const UPLOAD_INTERVAL: &str = "KLAMM__REMOTE__UPLOAD_INTERVAL_MS";
 pub const SCRUBS: (&str, &str) = ("KLAMM__REMOTE__SCRUB_INTERVAL_MS", "200");
 pub const SLEEPS: (&str, &str) = ("KLAMM__LOG__SLEEP_AFTER_MS", "200");
+pub const DISK_PERCENT_MAX: &str = "KLAMM__REMOTE__BACKLOG_DISK_PERCENT_MAX";
 
-const COMMON: [(&str, &str); 9] = [
+const COMMON: [(&str, &str); 10] = [
     (UPLOAD_INTERVAL, "100"),
+    // The machine's own disk may be nearly full.
+    (DISK_PERCENT_MAX, "100"),
     ("KLAMM__REMOTE__GARBAGE_DELAY_MS", "200"),
     ("KLAMM__LOG__RETENTION_CHECK_INTERVAL_MS", "100"),
     (STATE_PARTITIONS, "1"),

@@ -8,6 +8,7 @@ use klamm_harness::batches::batch;
 use klamm_harness::requests::ACKS_ALL;
 use klamm_harness::small_disks::SmallDisk;
 
+use crate::brokers::DISK_PERCENT_MAX;
 use crate::bucket::{Bucket, URL};
 use crate::poll;
 use crate::topic::*;
@@ -51,7 +52,7 @@ fn a_backlog_leaves_the_last_tenth_of_a_small_disk_to_other_topics() {
     /// The broker's own reserve, and five percent.
     const FREE_BYTES: usize = DISK_BYTES / 8 + DISK_BYTES / 20;
     let bucket = Bucket::new();
-    let mut brokers = bucket.start(1, &[]);
+    let mut brokers = bucket.start(1, &[(DISK_PERCENT_MAX, "90")]);
     brokers.node(1).stop();
     let disk = SmallDisk::in_place_of(brokers.node(1).data_dir(), DISK_BYTES);
     brokers.node(1).restart();

@@ -22,8 +22,6 @@ use klamm_model::{lock, Now, PartitionId, SettledClock, Timestamp, CONNECT_TOPIC
 
 /// The partitions that use the store at the same time.
 const JOBS_MAX: usize = 32;
-/// From here on, partitions whose uploads fail refuse writes, and leave the rest of the disk to the others.
-const DISK_PERCENT_MAX: u8 = 90;
 /// With very many partitions, a scan pauses this many times as long as it took.
 const PAUSE_FACTOR: u32 = 100;
 
@@ -69,11 +67,12 @@ impl Scheduler<'_> {
         self.lagging
             .borrow_mut()
             .retain(|_, (since, _)| since.elapsed() < interval);
+        let percent_max = tiers.node.config.backlog_disk_percent_max;
         let is_disk_full = tiers
             .node
             .log_dir
             .space()
-            .is_ok_and(|it| it.without_reserve().used_percent() >= DISK_PERCENT_MAX);
+            .is_ok_and(|it| it.without_reserve().used_percent() >= percent_max);
         for (_, topic) in tiers.node.partitions.current().topics() {
             let policy = self.policy(&image, topic);
             for replica in tiers.led(&image, topic) {
