@@ -114,6 +114,12 @@ impl Config {
         Ok(config)
     }
 
+    /// The environment variable for a key of the config file, such as `KLAMM__LOG__FLUSH` for `log.flush`.
+    pub fn variable(key: &str) -> String {
+        let key = key.to_uppercase().replace('.', ENVIRONMENT_SEPARATOR);
+        [ENVIRONMENT_PREFIX, &key].join(ENVIRONMENT_SEPARATOR)
+    }
+
     /// The variable that was probably meant by one that is ignored because its prefix lacks the double underscore.
     pub fn intended_variable(name: &str) -> Option<String> {
         let name = name.to_uppercase();

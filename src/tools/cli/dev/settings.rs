@@ -12,8 +12,6 @@ use klamm_config::{Config, ConfigError};
 
 use crate::output::{joined, warn};
 
-const VARIABLE_PREFIX: &str = "KLAMM__";
-
 /// Values by their keys in the config file.
 #[derive(Clone, Default)]
 pub struct Settings(BTreeMap<String, String>);
@@ -42,7 +40,7 @@ pub fn parse(text: &str) -> Result<(String, String), String> {
 fn check_key(key: &str) -> Result<(), String> {
     let is_section =
         !key.contains('.') || (key.starts_with("listeners.") && key.matches('.').count() == 1);
-    let parsed = Config::parse(None, [(variable(key), String::new())]);
+    let parsed = Config::parse(None, [(Config::variable(key), String::new())]);
     if Config::has_key(key)
         || !(is_section || matches!(parsed, Err(ConfigError::UnknownKey { .. })))
     {
@@ -68,10 +66,6 @@ fn counterpart(kafkas_name: &str) -> Option<String> {
         format!("{section}.{}", name.strip_prefix(prefix).unwrap_or(&name))
     });
     candidates.into_iter().find(|it| Config::has_key(it))
-}
-
-fn variable(key: &str) -> String {
-    format!("{VARIABLE_PREFIX}{}", key.to_uppercase().replace('.', "__"))
 }
 
 /// How many of the nodes vote on the metadata. They are the first ones.
@@ -137,7 +131,7 @@ impl Settings {
             command.env_remove(name);
         }
         for (key, value) in &self.0 {
-            command.env(variable(key), value);
+            command.env(Config::variable(key), value);
         }
     }
 
@@ -148,10 +142,6 @@ impl Settings {
 
 /// These are meant for a real broker, and may name its bucket or its cluster.
 fn inherited_variables() -> impl Iterator<Item = OsString> {
-    let names = env::vars_os().map(|(name, _)| name);
-    names.filter(|name| {
-        name.to_string_lossy()
-            .to_uppercase()
-            .starts_with(VARIABLE_PREFIX)
-    })
+    let (names, prefix) = (env::vars_os().map(|(name, _)| name), Config::variable(""));
+    names.filter(move |name| name.to_string_lossy().to_uppercase().starts_with(&prefix))
 }
