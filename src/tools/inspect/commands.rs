@@ -4,6 +4,13 @@ use std::fmt;
 
 use klamm_admin::acls::is_printable;
 
+/// The broker settings whose change may delete records. `klamm config` then asks for `--force`.
+pub const DELETING_SETTINGS: [&str; 3] = [
+    "log.cleanup.policy",
+    "log.retention.bytes",
+    "log.retention.ms",
+];
+
 /// It is shown with `Display`.
 pub struct Command {
     subcommand: &'static str,

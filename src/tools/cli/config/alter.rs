@@ -1,6 +1,7 @@
 //! `klamm config set` and `reset`.
 
 use klamm_client::ConfigChange;
+use klamm_inspect::commands::DELETING_SETTINGS;
 use klamm_inspect::units::age;
 use klamm_protocol::incremental_alter_configs::AlterConfigOp;
 
@@ -114,9 +115,9 @@ fn check_keeps_records(setting: &Setting, new: Option<&str>) -> Result<(), CliEr
             .unwrap_or(u64::MAX)
     };
     let may_delete = match name {
-        "log.retention.ms" | "log.retention.bytes" => limit(new) < limit(old),
-        "log.cleanup.policy" => new != old,
-        _ => false,
+        _ if !DELETING_SETTINGS.contains(&name) => false,
+        _ if name.starts_with("log.retention.") => limit(new) < limit(old),
+        _ => new != old,
     };
     let shown = |value: &str| match value.parse() {
         Ok(ms @ 0..) if name.ends_with(".ms") => age(ms),

@@ -9,16 +9,10 @@ use super::topics::{assignments, config_changes};
 use crate::call::{Call, Changed};
 use crate::error::{ApiError, Result};
 use klamm_client::ConfigScope;
-use klamm_inspect::commands::Command;
+use klamm_inspect::commands::{Command, DELETING_SETTINGS};
 use klamm_model::{join, BrokerId, Operation, Resource};
 use klamm_protocol::describe_configs::ConfigSource;
 
-/// Those for which `klamm config` may ask for `--force`.
-const DELETING: [&str; 3] = [
-    "log.cleanup.policy",
-    "log.retention.bytes",
-    "log.retention.ms",
-];
 const SOURCES: [(ConfigSource, &str); 3] = [
     (ConfigSource::DynamicBrokerConfig, "node"),
     (ConfigSource::DynamicDefaultBrokerConfig, "cluster"),
@@ -64,7 +58,7 @@ pub async fn list(call: &Call, ListSettings { node }: ListSettings) -> Result<Ve
             value: value.flatten(),
             source: source.map_or("default", |it| it.1),
             overridden_on: overridden_on(call, &config.name),
-            may_delete_records: DELETING.contains(&&*config.name),
+            may_delete_records: DELETING_SETTINGS.contains(&&*config.name),
             name: config.name,
             documentation: config.documentation,
         }
@@ -106,7 +100,7 @@ pub async fn alter(call: &Call, input: AlterSettings) -> Result<Changed> {
         .options("--broker", input.node);
     let changes = config_changes(input.settings, input.defaults)?;
     let names = Vec::from_iter(changes.iter().map(|it| it.0.as_str()));
-    if names.iter().any(|it| DELETING.contains(it)) {
+    if names.iter().any(|it| DELETING_SETTINGS.contains(it)) {
         command = command.flag("--force");
     }
     let node = input.node.map(BrokerId);
