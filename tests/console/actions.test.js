@@ -183,11 +183,11 @@ test('records are exported as CSV in which no cell is a formula', async (t) => {
   const node = await startNode(t);
   await node.run('klamm topic create t');
   const cells = [
-    ...['=1', '+1', '-1', '@a', '\ta', '\ra', '  =1', '\u3000=1', '\0=1', '＝1', '＋1', '－1', '＠a'].map((it) => [it, `"'${it}"`]),
+    ...['=1', '+1', '-1+1', '-1.', '-inf', '@a', '\ta', '\ra', '  =1', '\u3000=1', '\0=1', '＝1', '＋1', '－1', '＠a'].map((it) => [it, `"'${it}"`]),
     ['a;=1; +2;"@b', `"a;'=1;' +2;'""@b"`],
     ['a\n=1\t-2', `"a\n'=1\t'-2"`],
     ['grün, "a-b"\r\nc', '"grün, ""a-b""\r\nc"'],
-    ['9223372036854775807', '9223372036854775807'],
+    ...['9223372036854775807', '-5', '-0.25'].map((it) => [it, it]),
     [{ base64: '/wA=' }, '"{""base64"":""/wA=""}"'],
     ['', '""'],
     [null, ''],

@@ -30,6 +30,9 @@ pub fn row(line: &str) -> serde_json::Result<String> {
 }
 
 fn cell(text: &str) -> String {
+    if is_number(text) {
+        return text.to_owned();
+    }
     let is_skipped =
         |it: char| it.is_whitespace() || it.is_control() || "\"\u{200b}\u{feff}".contains(it);
     let mut safe = String::from(if text.starts_with(['\t', '\r']) {
@@ -46,8 +49,11 @@ fn cell(text: &str) -> String {
         }
         safe.push_str(part);
     }
-    match safe.parse::<u64>() {
-        Ok(_) => safe,
-        Err(_) => format!("\"{}\"", safe.replace('"', "\"\"")),
-    }
+    format!("\"{}\"", safe.replace('"', "\"\""))
+}
+
+/// Such as `-0.25`, whose sign starts no formula.
+fn is_number(text: &str) -> bool {
+    let mut parts = text.strip_prefix('-').unwrap_or(text).splitn(2, '.');
+    parts.all(|digits| !digits.is_empty() && digits.bytes().all(|it| it.is_ascii_digit()))
 }
