@@ -118,7 +118,7 @@ fn live_views_fit_the_terminal() {
             .starts_with("1 broker: 0 records/s")
     });
     for (command, headings) in [
-        ("top", &["TOPIC", "GROUP", "ACTOR"][..]),
+        ("top", &["TOPIC", "GROUP", "ACTOR", "q quits"][..]),
         ("actors --watch", &["KIND", "more"]),
     ] {
         let mut screen = String::new();

@@ -138,7 +138,7 @@ impl View {
 
     /// `screen` has the rows and columns of the terminal.
     fn text(&self, screen: Option<(usize, usize)>) -> Text {
-        let mut text = self.heading();
+        let mut text = self.heading(if screen.is_some() { " (q quits)" } else { "" });
         let wanted = [self.topics.len(), self.groups.len(), self.actors.len()];
         let [topics, groups, actors] = match screen {
             // Each table has an empty line and its headings, and the cursor has the last row.
@@ -177,11 +177,11 @@ impl View {
         text
     }
 
-    fn heading(&self) -> Text {
+    fn heading(&self, hint: &str) -> Text {
         let mut total = Rates::default();
         self.topics.iter().for_each(|(_, rates)| total += *rates);
         let mut text = Text::from(format!(
-            "{}: {} records/s, {} in, {} out",
+            "{}: {} records/s, {} in, {} out{hint}",
             plural(self.brokers, "broker"),
             count(total.records_in),
             bytes(total.bytes_in),
