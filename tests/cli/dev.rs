@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::io::{BufRead, BufReader};
 use std::net::TcpStream;
+use std::os::unix::process::ExitStatusExt;
 use std::process::Child;
 use std::thread;
 
@@ -118,7 +119,7 @@ fn the_settings_and_the_login_of_a_real_cluster_are_not_used() {
 fn a_signal_ends_everything() {
     let sandbox = Sandbox::new();
     for sent in [Signal::INT, Signal::TERM, Signal::HUP, Signal::USR1] {
-        let (mut dev, line) = sandbox.start(r#"exec "$KLAMM" dev"#);
+        let (mut dev, line) = sandbox.start(r#"exec env --default-signal "$KLAMM" dev"#);
         assert!(line.starts_with("export KAFKA_BOOTSTRAP_SERVERS='127.0.0.1:"));
         signal(&dev, sent);
         assert!(dev.wait().unwrap().success() && sandbox.is_clean());
@@ -148,6 +149,50 @@ fn ctrl_c_reaches_a_command_that_has_left_the_process_group() {
     );
     terminal.stdin.as_mut().unwrap().write_all(b"\x03").unwrap();
     assert_eq!(terminal.wait().unwrap().code(), Some(130));
+}
+
+#[test]
+fn sigint_from_a_process_is_forwarded_in_a_terminal_too() {
+    let sandbox = Sandbox::new();
+    let output = sandbox.run(
+        r#"script --quiet --return /dev/null --command 'exec "$KLAMM" dev -- sh -c "kill -INT \$PPID; exec sleep 20"'"#,
+    );
+    assert_eq!(output.status.code(), Some(130));
+}
+
+#[test]
+fn a_calling_shell_learns_of_an_interrupt_so_that_it_leaves_its_loop() {
+    let sandbox = Sandbox::new();
+    let output = sandbox.run(r#"exec "$KLAMM" dev -- sh -c 'kill -INT $$'"#);
+    assert_eq!(output.status.signal(), Some(Signal::INT.as_raw()));
+    assert!(sandbox.is_clean());
+}
+
+#[test]
+fn with_nohup_the_command_and_its_broker_survive_a_hangup() {
+    let sandbox = Sandbox::new();
+    let output =
+        sandbox.run(r#"nohup "$KLAMM" dev -- sh -c 'kill -HUP $PPID $$; "$KLAMM" topic create t'"#);
+    assert!(output.status.success(), "{}", stderr(&output));
+}
+
+#[test]
+fn nothing_starts_if_the_parent_has_already_exited() {
+    let sandbox = Sandbox::new();
+    let output = sandbox.run(
+        r#"setsid sh -c '(while kill -0 $$; do sleep 0.01; done; exec "$KLAMM" dev -- true) &'; true"#,
+    );
+    assert!(stderr(&output).contains("its parent process has exited"));
+    eventually("all is gone", || sandbox.is_clean());
+}
+
+#[test]
+fn a_command_without_the_two_dashes_gets_a_hint() {
+    for arguments in ["pytest", "--nodes 3 pytest tests", "npm test"] {
+        let output = Sandbox::new().run(&format!(r#""$KLAMM" dev {arguments}"#));
+        assert_eq!(output.status.code(), Some(2));
+        assert!(stderr(&output).contains("put -- before it"), "{arguments}");
+    }
 }
 
 #[test]

@@ -136,6 +136,16 @@ pub trait Platform: Sync {
     /// Makes the kernel send a signal to the command's process when the thread that spawns it ends, even by SIGKILL.
     fn signal_when_orphaned(&self, _command: &mut Command, _signal: Signal) {}
 
+    /// Whether the process that started this one is known to have exited.
+    fn is_orphan(&self) -> bool {
+        false
+    }
+
+    /// Whether this process is known to ignore a signal, as `nohup` makes it ignore SIGHUP.
+    fn ignores(&self, _signal: Signal) -> bool {
+        false
+    }
+
     /// The name of a process's program. `None` if there is no such process, or the system doesn't tell.
     fn process_name(&self, process_id: u32) -> Option<String>;
 

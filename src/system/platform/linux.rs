@@ -13,8 +13,9 @@ use std::os::linux::net::SocketAddrExt;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::FileExt;
 use std::os::unix::net::SocketAddr;
+use std::os::unix::process::parent_id;
 use std::path::Path;
-use std::process::Command;
+use std::process::{self, Command};
 
 use rustix::fs::{
     fadvise, fallocate, fcntl_getfl, fcntl_setfl, fstatfs, major, minor, open, renameat_with,
@@ -249,6 +250,18 @@ impl Platform for Linux {
         Ok(())
     }
 
+    /// A process shares its session with its real parent, unless it leads a new one.
+    fn is_orphan(&self) -> bool {
+        let sessions = raw::session_of(process::id()).zip(raw::session_of(parent_id()));
+        sessions.is_some_and(|(own, parents)| own != parents && own != process::id())
+    }
+
+    fn ignores(&self, signal: Signal) -> bool {
+        let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
+        let mask = status_field(&status, "SigIgn:").and_then(|it| u64::from_str_radix(it, 16).ok());
+        mask.is_some_and(|it| it >> (signal.as_raw() - 1) & 1 == 1)
+    }
+
     fn process_name(&self, process_id: u32) -> Option<String> {
         Some(process_file(process_id, "comm")?.trim().to_owned())
     }
@@ -323,8 +336,12 @@ fn cpu_seconds(stat: &str) -> Option<f64> {
 }
 
 fn kib_of(status: &str, name: &str) -> Option<u64> {
+    status_field(status, name)?.parse().ok()
+}
+
+fn status_field<'a>(status: &'a str, name: &str) -> Option<&'a str> {
     let line = status.lines().find(|line| line.starts_with(name))?;
-    line.split_ascii_whitespace().nth(1)?.parse().ok()
+    line.split_ascii_whitespace().nth(1)
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ mod node;
 mod port;
 mod settings;
 
+use std::convert::Infallible;
 use std::env;
 use std::ffi::OsString;
 use std::process::{Command, ExitCode};
@@ -19,7 +20,7 @@ use crate::error::CliError;
 use crate::output::{print_text, print_with, Format, Output, Text};
 use cluster::Cluster;
 use control::Control;
-use lifetime::Lifetime;
+use lifetime::{Exit, Lifetime};
 
 /// Run a temporary broker or cluster on free ports, for tests and experiments
 ///
@@ -44,21 +45,31 @@ pub struct Args {
     set: Vec<(String, String)>,
     #[command(flatten)]
     output: Output,
+    #[arg(hide = true, value_name = "ACTION", value_parser = not_an_action)]
+    misplaced_command: Vec<Infallible>,
     /// The command to run, and its arguments
     #[arg(last = true, conflicts_with = "output")]
     command: Vec<OsString>,
 }
 
+fn not_an_action(_: &str) -> Result<Infallible, &'static str> {
+    Err("to run a command, put -- before it, as in `klamm dev -- pytest`")
+}
+
 pub async fn run(args: Args) -> Result<ExitCode, CliError> {
-    if let Some(action) = args.action {
-        return control::request(&action).await.map(|()| ExitCode::SUCCESS);
+    match &args.action {
+        Some(action) => control::request(action).await.map(|()| ExitCode::SUCCESS),
+        None => run_cluster(&args).await.map(Exit::finish),
     }
-    let mut lifetime =
-        Lifetime::new().map_err(|error| CliError::io("can't handle signals", error))?;
+}
+
+/// The cluster is gone when this returns.
+async fn run_cluster(args: &Args) -> Result<Exit, CliError> {
+    let mut lifetime = Lifetime::new()?;
     let control = Control::bind().await.map_err(port::unavailable)?;
     let mut cluster = tokio::select! {
         cluster = Cluster::start(args.nodes, &args.set) => cluster?,
-        _ = lifetime.next_signal() => return Err(CliError::Interrupted),
+        received = lifetime.next_signal() => return Ok(Exit::Signal(received.signal.as_raw())),
     };
     let addresses = cluster.addresses(control.address);
     let session = async {
@@ -75,7 +86,7 @@ pub async fn run(args: Args) -> Result<ExitCode, CliError> {
             Format::Json => print_with(|out| out.json(&addresses))?,
         }
         lifetime.next_signal().await;
-        Ok(ExitCode::SUCCESS)
+        Ok(Exit::Code(0))
     };
     tokio::select! {
         outcome = session => outcome,

@@ -2,7 +2,6 @@
 
 use std::future::pending;
 use std::io::{self, stdin, Read};
-use std::os::fd::AsFd;
 
 use rustix::process::{getpgrp, Signal};
 use rustix::termios::{tcgetattr, tcgetpgrp, tcsetattr, LocalModes, OptionalActions, Termios};
@@ -12,14 +11,10 @@ use tokio::time::{sleep, Duration};
 
 const FOREGROUND_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Whether this process gets the terminal's keys and signals.
-pub fn is_in_foreground(terminal: impl AsFd) -> bool {
-    tcgetpgrp(terminal).is_ok_and(|group| group == getpgrp())
-}
-
 /// Waits until the user presses `q`. Without a terminal on stdin, it never returns.
 pub async fn quit_key() {
-    while !is_in_foreground(stdin()) {
+    // In the background, reading would stop this process.
+    while tcgetpgrp(stdin()) != Ok(getpgrp()) {
         sleep(FOREGROUND_CHECK_INTERVAL).await;
     }
     if read_until_quit().await.is_err() {

@@ -57,6 +57,12 @@ pub fn advise_huge_pages(memory: &mut [MaybeUninit<u8>]) {
     };
 }
 
+/// It is 0 if the session's leader is outside this PID namespace, which `rustix` doesn't expect.
+pub fn session_of(process_id: u32) -> Option<u32> {
+    // SAFETY: it takes and returns a number.
+    u32::try_from(unsafe { libc::getsid(process_id as libc::pid_t) }).ok()
+}
+
 pub fn signal_when_orphaned(command: &mut Command, signal: Signal) {
     let parent = getpid();
     let subscribe = move || {

@@ -1,20 +1,22 @@
 //! What ends `klamm dev`: a signal, or the end of its parent or of the user's command.
 
-use std::fs::File;
 use std::io::{self, ErrorKind};
 use std::os::unix::process::{parent_id, ExitStatusExt};
 use std::process::{Child, Command, ExitCode, ExitStatus};
+use std::thread;
 use std::time::Duration;
 
-use futures_util::future::{select_all, FutureExt};
-use rustix::process::{getpgid, getpgrp, kill_process, Pid, Signal};
+use rustix::process::{getpgid, getpgrp, getpid, kill_process, Pid, Signal};
+use signal_hook::iterator::exfiltrator::WithOrigin;
+use signal_hook::iterator::SignalsInfo;
+use signal_hook::low_level::emulate_default_handler;
 use tokio::signal::unix::{self, SignalKind};
+use tokio::sync::mpsc;
 use tokio::time::{sleep, sleep_until, Instant};
 
 use klamm_platform::platform;
 
 use crate::error::CliError;
-use crate::keyboard::is_in_foreground;
 use crate::output::warn;
 
 const PARENT_CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -33,23 +35,35 @@ const USER_SIGNALS: [Signal; 2] = [Signal::USR1, Signal::USR2];
 
 pub struct Lifetime {
     parent: u32,
-    signals: Vec<(Signal, unix::Signal)>,
+    signals: mpsc::Receiver<Received>,
+}
+
+pub struct Received {
+    pub signal: Signal,
+    /// The terminal has sent it to the whole process group.
+    is_from_keyboard: bool,
+}
+
+/// How the user's command, or the start, has ended.
+pub enum Exit {
+    Code(u8),
+    Signal(i32),
 }
 
 impl Lifetime {
-    pub fn new() -> io::Result<Lifetime> {
-        let subscribe = |signal: Signal| Ok((signal, unix::signal(signal.as_raw().into())?));
-        let signals = [ENDING_SIGNALS, KEYBOARD_SIGNALS, USER_SIGNALS]
-            .into_iter()
-            .flatten();
-        Ok(Lifetime {
-            parent: parent_id(),
-            signals: signals.map(subscribe).collect::<io::Result<_>>()?,
-        })
+    pub fn new() -> Result<Lifetime, CliError> {
+        let parent = parent_id();
+        if platform().is_orphan() {
+            return Err(CliError::failed(
+                "`klamm dev` doesn't start, since its parent process has exited. For a broker in the background, use `klamm server`",
+            ));
+        }
+        let signals = subscribe().map_err(|error| CliError::io("can't handle signals", error))?;
+        Ok(Lifetime { parent, signals })
     }
 
     /// Waits for a signal. The end of the parent counts as SIGTERM.
-    pub async fn next_signal(&mut self) -> Signal {
+    pub async fn next_signal(&mut self) -> Received {
         // The kernel's signal for this would already come when the parent's thread ends.
         let orphaned = async {
             while parent_id() == self.parent {
@@ -57,18 +71,14 @@ impl Lifetime {
             }
             self.parent = parent_id();
         };
-        let receivers = self
-            .signals
-            .iter_mut()
-            .map(|(signal, it)| Box::pin(it.recv().map(|_| *signal)));
         tokio::select! {
-            (signal, ..) = select_all(receivers) => signal,
-            () = orphaned => Signal::TERM,
+            Some(received) = self.signals.recv() => received,
+            () = orphaned => Received { signal: Signal::TERM, is_from_keyboard: false },
         }
     }
 
-    /// Runs the user's command, and returns the exit code that a shell would.
-    pub async fn run(&mut self, command: &mut Command) -> Result<ExitCode, CliError> {
+    /// Runs the user's command.
+    pub async fn run(&mut self, command: &mut Command) -> Result<Exit, CliError> {
         platform().signal_when_orphaned(command, Signal::TERM);
         let child = match command.spawn() {
             Ok(child) => child,
@@ -77,7 +87,7 @@ impl Lifetime {
                     "can't run {}: {error}",
                     command.get_program().display()
                 ));
-                return Ok(ExitCode::from(match error.kind() {
+                return Ok(Exit::Code(match error.kind() {
                     ErrorKind::NotFound => EXIT_NOT_FOUND,
                     _ => EXIT_NOT_EXECUTABLE,
                 }));
@@ -87,10 +97,10 @@ impl Lifetime {
             .wait(child)
             .await
             .map_err(|error| CliError::io("can't wait for the command", error))?;
-        let code = status
-            .code()
-            .or(status.signal().map(|it| EXIT_SIGNAL_BASE + it));
-        Ok(code.map_or(ExitCode::FAILURE, |it| ExitCode::from(it as u8)))
+        Ok(match status.signal() {
+            Some(signal) => Exit::Signal(signal),
+            None => Exit::Code(status.code().map_or(1, |it| it as u8)),
+        })
     }
 
     /// Forwards signals until the command has ended.
@@ -100,26 +110,59 @@ impl Lifetime {
             if let Some(status) = child.try_wait()? {
                 return Ok(status);
             }
-            let signal = tokio::select! {
+            let received = tokio::select! {
                 _ = child_events.recv() => continue,
-                signal = self.next_signal() => signal,
+                received = self.next_signal() => received,
                 () = sleep_until(deadline.unwrap_or_else(Instant::now)), if deadline.is_some() => {
                     return child.kill().and_then(|()| child.wait());
                 }
             };
             let process = Pid::from_child(&child);
-            if ENDING_SIGNALS.contains(&signal) {
+            if ENDING_SIGNALS.contains(&received.signal) {
                 deadline.get_or_insert(Instant::now() + GRACE_PERIOD);
             }
             // A second Ctrl-C would abort the command's teardown.
-            if !(KEYBOARD_SIGNALS.contains(&signal) && shares_the_keyboard(process)) {
-                kill_process(process, signal)?;
+            if !(received.is_from_keyboard && getpgid(Some(process)) == Ok(getpgrp())) {
+                kill_process(process, received.signal)?;
             }
         }
     }
 }
 
-/// Whether the terminal sends its signals to that process as well as to this one.
-fn shares_the_keyboard(process: Pid) -> bool {
-    File::open("/dev/tty").is_ok_and(is_in_foreground) && getpgid(Some(process)) == Ok(getpgrp())
+impl Exit {
+    /// The code that a shell would report. After SIGINT this process dies of it too, or a shell would continue its script.
+    pub fn finish(self) -> ExitCode {
+        match self {
+            Exit::Code(code) => code.into(),
+            Exit::Signal(signal) => {
+                // The first process of a container can't signal itself.
+                if signal == Signal::INT.as_raw() && !getpid().is_init() {
+                    _ = emulate_default_handler(signal);
+                }
+                ExitCode::from((EXIT_SIGNAL_BASE + signal) as u8)
+            }
+        }
+    }
+}
+
+/// Unlike tokio's signals, these tell who has sent them.
+fn subscribe() -> io::Result<mpsc::Receiver<Received>> {
+    let all = [ENDING_SIGNALS, KEYBOARD_SIGNALS, USER_SIGNALS].concat();
+    // A handler would undo `nohup`, for the command too.
+    let handled = all
+        .into_iter()
+        .filter(|it| *it != Signal::HUP || !platform().ignores(*it));
+    let mut signals = SignalsInfo::<WithOrigin>::new(handled.map(Signal::as_raw))?;
+    let (sender, receiver) = mpsc::channel(1);
+    thread::Builder::new().spawn(move || {
+        let received = signals.forever().filter_map(|origin| {
+            let signal = Signal::from_named_raw(origin.signal)?;
+            Some(Received {
+                signal,
+                is_from_keyboard: origin.process.is_none() && KEYBOARD_SIGNALS.contains(&signal),
+            })
+        });
+        received.for_each(|it| _ = sender.blocking_send(it));
+    })?;
+    Ok(receiver)
 }
