@@ -64,6 +64,8 @@ aarch64-*) architecture=arm64 ;;
 *) architecture=$(dpkg --print-architecture) ;;
 esac
 install -d "$root/DEBIAN"
+# Minimal systems drop all documentation but this file.
+cat LICENSE "$work/THIRD-PARTY-LICENSES" | install -m 644 /dev/stdin "$root/usr/share/doc/klamm/copyright"
 # dpkg-shlibdeps would ask for this machine's glibc, even if the binaries run on an older one.
 linked=$(readelf --version-info "$root"/usr/bin/*)
 libraries="libc6 (>= $(grep -o 'GLIBC_[0-9][0-9.]*' <<<"$linked" | cut -d _ -f 2 | sort -V | tail -n 1))"
