@@ -145,10 +145,42 @@ fn a_terminated_command_still_has_its_broker_while_it_shuts_down() {
 fn ctrl_c_reaches_a_command_that_has_left_the_process_group() {
     let sandbox = Sandbox::new();
     let (mut terminal, _) = sandbox.start(
-        r#"exec script --quiet --return /dev/null --command 'exec "$KLAMM" dev -- setsid sh -c "echo started; exec sleep 60"'"#,
+        r#"exec script --quiet --return /dev/null --command 'exec env --default-signal "$KLAMM" dev -- setsid sh -c "echo started; exec sleep 60"'"#,
     );
     terminal.stdin.as_mut().unwrap().write_all(b"\x03").unwrap();
     assert_eq!(terminal.wait().unwrap().code(), Some(130));
+}
+
+#[test]
+fn a_scripts_background_cluster_outlasts_ctrl_c_for_its_teardown() {
+    let sandbox = Sandbox::new();
+    let script = r#"mkfifo "$TMPDIR/addresses"
+        "$KLAMM" dev >"$TMPDIR/addresses" &
+        eval "$(sed '/^#/q' "$TMPDIR/addresses")"
+        trap '"$KLAMM" topic create t; exit' INT
+        echo started
+        sleep 60"#;
+    fs::write(sandbox.0.path().join("script"), script).unwrap();
+    let (mut terminal, _) = sandbox.start(
+        r#"exec script --quiet --return /dev/null --command 'exec env --default-signal sh "$TMPDIR/script"'"#,
+    );
+    terminal.stdin.as_mut().unwrap().write_all(b"\x03").unwrap();
+    eventually("the script ends", || terminal.try_wait().unwrap().is_some());
+    let shown = terminal.wait_with_output().unwrap().stdout;
+    assert!(String::from_utf8_lossy(&shown).contains("created t"));
+    eventually("the cluster ends", || sandbox.processes() == 0);
+}
+
+#[test]
+fn the_exit_code_is_returned_whatever_the_parent_did_with_sigchld() {
+    for option in ["--ignore-signal=CHLD", "--block-signal=CHLD"] {
+        let script = format!(r#"env {option} "$KLAMM" dev -- sh -c 'exit 7'"#);
+        assert_eq!(
+            Sandbox::new().run(&script).status.code(),
+            Some(7),
+            "{option}"
+        );
+    }
 }
 
 #[test]

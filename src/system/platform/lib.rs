@@ -22,7 +22,7 @@ use std::os::unix::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
 
-use rustix::process::Signal;
+use rustix::process::{getpgid, getpgrp, Pid, Signal};
 
 /// Direct I/O needs addresses, positions and sizes that are multiples of this.
 pub const DIRECT_ALIGNMENT: usize = 4 << 10;
@@ -139,6 +139,11 @@ pub trait Platform: Sync {
     /// Whether the process that started this one is known to have exited.
     fn is_orphan(&self) -> bool {
         false
+    }
+
+    /// Whether another process is in this one's process group.
+    fn shares_process_group(&self, process: Pid) -> bool {
+        getpgid(Some(process)) == Ok(getpgrp())
     }
 
     /// Whether this process is known to ignore a signal, as `nohup` makes it ignore SIGHUP.

@@ -13,9 +13,8 @@ use std::os::linux::net::SocketAddrExt;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::FileExt;
 use std::os::unix::net::SocketAddr;
-use std::os::unix::process::parent_id;
 use std::path::Path;
-use std::process::{self, Command};
+use std::process::Command;
 
 use rustix::fs::{
     fadvise, fallocate, fcntl_getfl, fcntl_setfl, fstatfs, major, minor, open, renameat_with,
@@ -24,7 +23,7 @@ use rustix::fs::{
 };
 use rustix::io::{pread, preadv2, retry_on_intr, Errno, ReadWriteFlags};
 use rustix::net::sockopt::set_tcp_congestion;
-use rustix::process::{nice, Signal};
+use rustix::process::{getpid, getppid, nice, Pid, Signal};
 
 use super::portable::Portable;
 use super::{Platform, DIRECT_ALIGNMENT};
@@ -252,8 +251,12 @@ impl Platform for Linux {
 
     /// A process shares its session with its real parent, unless it leads a new one.
     fn is_orphan(&self) -> bool {
-        let sessions = raw::session_of(process::id()).zip(raw::session_of(parent_id()));
-        sessions.is_some_and(|(own, parents)| own != parents && own != process::id())
+        let sessions = raw::session_of(getpid()).zip(getppid().and_then(raw::session_of));
+        sessions.is_some_and(|(own, parents)| own != parents && own != getpid().as_raw_pid())
+    }
+
+    fn shares_process_group(&self, process: Pid) -> bool {
+        raw::process_group_of(process) == raw::process_group_of(getpid())
     }
 
     fn ignores(&self, signal: Signal) -> bool {

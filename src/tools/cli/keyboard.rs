@@ -14,7 +14,7 @@ const FOREGROUND_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// Waits until the user presses `q`. Without a terminal on stdin, it never returns.
 pub async fn quit_key() {
     // In the background, reading would stop this process.
-    while tcgetpgrp(stdin()) != Ok(getpgrp()) {
+    while !tcgetpgrp(stdin()).is_ok_and(|group| group == getpgrp()) {
         sleep(FOREGROUND_CHECK_INTERVAL).await;
     }
     if read_until_quit().await.is_err() {

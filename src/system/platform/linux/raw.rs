@@ -8,7 +8,7 @@ use std::os::unix::process::CommandExt;
 use std::process::Command;
 
 use rustix::io::Errno;
-use rustix::process::{getpid, getppid, set_parent_process_death_signal, Signal};
+use rustix::process::{getpid, getppid, set_parent_process_death_signal, Pid, Signal};
 
 /// `libc` lacks these two. They are the same on x86-64 and ARM.
 const SYS_CACHESTAT: libc::c_long = 451;
@@ -58,9 +58,15 @@ pub fn advise_huge_pages(memory: &mut [MaybeUninit<u8>]) {
 }
 
 /// It is 0 if the session's leader is outside this PID namespace, which `rustix` doesn't expect.
-pub fn session_of(process_id: u32) -> Option<u32> {
+pub fn session_of(process: Pid) -> Option<libc::pid_t> {
     // SAFETY: it takes and returns a number.
-    u32::try_from(unsafe { libc::getsid(process_id as libc::pid_t) }).ok()
+    Some(unsafe { libc::getsid(process.as_raw_pid()) }).filter(|it| *it >= 0)
+}
+
+/// It may be 0, like [`session_of`].
+pub fn process_group_of(process: Pid) -> Option<libc::pid_t> {
+    // SAFETY: it takes and returns a number.
+    Some(unsafe { libc::getpgid(process.as_raw_pid()) }).filter(|it| *it >= 0)
 }
 
 pub fn signal_when_orphaned(command: &mut Command, signal: Signal) {

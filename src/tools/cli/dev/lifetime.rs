@@ -6,20 +6,21 @@ use std::process::{Child, Command, ExitCode, ExitStatus};
 use std::thread;
 use std::time::Duration;
 
-use rustix::process::{getpgid, getpgrp, getpid, kill_process, Pid, Signal};
+use rustix::process::{getpid, kill_process, Pid, Signal};
 use signal_hook::iterator::exfiltrator::WithOrigin;
 use signal_hook::iterator::SignalsInfo;
 use signal_hook::low_level::emulate_default_handler;
+use signal_hook::low_level::siginfo::Origin;
 use tokio::signal::unix::{self, SignalKind};
 use tokio::sync::mpsc;
-use tokio::time::{sleep, sleep_until, Instant};
+use tokio::time::{sleep, sleep_until, timeout, Instant};
 
 use klamm_platform::platform;
 
 use crate::error::CliError;
 use crate::output::warn;
 
-const PARENT_CHECK_INTERVAL: Duration = Duration::from_millis(100);
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// After this time, a command that was told to end is killed.
 const GRACE_PERIOD: Duration = Duration::from_secs(10);
 
@@ -67,9 +68,10 @@ impl Lifetime {
         // The kernel's signal for this would already come when the parent's thread ends.
         let orphaned = async {
             while parent_id() == self.parent {
-                sleep(PARENT_CHECK_INTERVAL).await;
+                sleep(CHECK_INTERVAL).await;
             }
             self.parent = parent_id();
+            warn("stopping, since the parent process has exited");
         };
         tokio::select! {
             Some(received) = self.signals.recv() => received,
@@ -111,7 +113,8 @@ impl Lifetime {
                 return Ok(status);
             }
             let received = tokio::select! {
-                _ = child_events.recv() => continue,
+                // The parent may have blocked that signal.
+                _ = timeout(CHECK_INTERVAL, child_events.recv()) => continue,
                 received = self.next_signal() => received,
                 () = sleep_until(deadline.unwrap_or_else(Instant::now)), if deadline.is_some() => {
                     return child.kill().and_then(|()| child.wait());
@@ -122,10 +125,20 @@ impl Lifetime {
                 deadline.get_or_insert(Instant::now() + GRACE_PERIOD);
             }
             // A second Ctrl-C would abort the command's teardown.
-            if !(received.is_from_keyboard && getpgid(Some(process)) == Ok(getpgrp())) {
+            if !(received.is_from_keyboard && platform().shares_process_group(process)) {
                 kill_process(process, received.signal)?;
             }
         }
+    }
+}
+
+impl Received {
+    fn new(origin: Origin) -> Option<Received> {
+        let signal = Signal::from_named_raw(origin.signal)?;
+        Some(Received {
+            signal,
+            is_from_keyboard: origin.process.is_none() && KEYBOARD_SIGNALS.contains(&signal),
+        })
     }
 }
 
@@ -147,22 +160,21 @@ impl Exit {
 
 /// Unlike tokio's signals, these tell who has sent them.
 fn subscribe() -> io::Result<mpsc::Receiver<Received>> {
-    let all = [ENDING_SIGNALS, KEYBOARD_SIGNALS, USER_SIGNALS].concat();
+    // If the parent had left it ignored, the kernel would discard the children's exit codes.
+    drop(unix::signal(SignalKind::child())?);
+    // Scripts have their background jobs ignore the keyboard.
+    let ignores_keyboard = platform().ignores(Signal::INT);
+    let mut handled = [ENDING_SIGNALS, KEYBOARD_SIGNALS, USER_SIGNALS].concat();
     // A handler would undo `nohup`, for the command too.
-    let handled = all
-        .into_iter()
-        .filter(|it| *it != Signal::HUP || !platform().ignores(*it));
-    let mut signals = SignalsInfo::<WithOrigin>::new(handled.map(Signal::as_raw))?;
+    handled.retain(|it| *it != Signal::HUP || !platform().ignores(*it));
+    let mut signals = SignalsInfo::<WithOrigin>::new(handled.iter().map(|it| it.as_raw()))?;
     let (sender, receiver) = mpsc::channel(1);
     thread::Builder::new().spawn(move || {
-        let received = signals.forever().filter_map(|origin| {
-            let signal = Signal::from_named_raw(origin.signal)?;
-            Some(Received {
-                signal,
-                is_from_keyboard: origin.process.is_none() && KEYBOARD_SIGNALS.contains(&signal),
-            })
-        });
-        received.for_each(|it| _ = sender.blocking_send(it));
+        for received in signals.forever().filter_map(Received::new) {
+            if !(received.is_from_keyboard && ignores_keyboard) {
+                _ = sender.blocking_send(received);
+            }
+        }
     })?;
     Ok(receiver)
 }
