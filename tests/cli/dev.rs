@@ -341,6 +341,10 @@ fn mistakes_are_reported_with_their_cause() {
             "did you mean topics.num_partitions?",
         ),
         (
+            builder().set("log.flsh", "os").start().err(),
+            "did you mean log.flush?",
+        ),
+        (
             builder().set("listeners", "PLAINTEXT://:1").start().err(),
             "picks free ports",
         ),

@@ -47,7 +47,7 @@ pub struct Args {
     output: Output,
     #[arg(hide = true, value_name = "ACTION", value_parser = not_an_action)]
     misplaced_command: Vec<Infallible>,
-    /// The command to run, and its arguments
+    /// The command to run, and its arguments. It has stdout to itself, so --output doesn't apply
     #[arg(last = true, conflicts_with = "output")]
     command: Vec<OsString>,
 }

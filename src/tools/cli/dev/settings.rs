@@ -9,6 +9,7 @@ use std::process::Command;
 use uuid::Uuid;
 
 use klamm_config::{Config, ConfigError};
+use klamm_inspect::names::closest;
 
 use crate::output::{joined, warn};
 
@@ -46,7 +47,7 @@ fn check_key(key: &str) -> Result<(), String> {
     {
         return Ok(());
     }
-    let hint = match counterpart(key) {
+    let hint = match counterpart(key).or_else(|| without_typo(key, &parsed.err()?)) {
         Some(meant) => format!("did you mean {meant}?"),
         None => "change Kafka's broker configs with `klamm config set` after the start".into(),
     };
@@ -66,6 +67,22 @@ fn counterpart(kafkas_name: &str) -> Option<String> {
         format!("{section}.{}", name.strip_prefix(prefix).unwrap_or(&name))
     });
     candidates.into_iter().find(|it| Config::has_key(it))
+}
+
+/// The key with the most similar name in place of its unknown part.
+fn without_typo(key: &str, error: &ConfigError) -> Option<String> {
+    let ConfigError::UnknownKey {
+        key: unknown,
+        known,
+        ..
+    } = error
+    else {
+        return None;
+    };
+    let typed = unknown.rsplit('.').next()?;
+    let (section, rest) = (unknown.strip_suffix(typed)?, key.strip_prefix(unknown)?);
+    let meant = format!("{section}{}{rest}", closest(typed, known.split(", "))?);
+    Config::has_key(&meant).then_some(meant)
 }
 
 /// How many of the nodes vote on the metadata. They are the first ones.
