@@ -187,7 +187,7 @@ test('records are exported as CSV in which no cell is a formula', async (t) => {
     ['a;=1; +2;"@b', `"a;'=1;' +2;'""@b"`],
     ['a\n=1\t-2', `"a\n'=1\t'-2"`],
     ['grün, "a-b"\r\nc', '"grün, ""a-b""\r\nc"'],
-    ...['9223372036854775807', '-5', '-0.25'].map((it) => [it, it]),
+    ...['9223372036854775807', '-5', '-0.25', '-1e3'].map((it) => [it, it]),
     [{ base64: '/wA=' }, '"{""base64"":""/wA=""}"'],
     ['', '""'],
     [null, ''],

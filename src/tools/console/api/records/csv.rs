@@ -52,8 +52,7 @@ fn cell(text: &str) -> String {
     format!("\"{}\"", safe.replace('"', "\"\""))
 }
 
-/// Such as `-0.25`, whose sign starts no formula.
+/// A JSON number such as `-0.25` or `-1e3`, whose sign starts no formula.
 fn is_number(text: &str) -> bool {
-    let mut parts = text.strip_prefix('-').unwrap_or(text).splitn(2, '.');
-    parts.all(|digits| !digits.is_empty() && digits.bytes().all(|it| it.is_ascii_digit()))
+    text.trim() == text && text.parse::<serde_json::Number>().is_ok()
 }
