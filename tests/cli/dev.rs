@@ -159,7 +159,7 @@ fn a_scripts_background_cluster_outlasts_ctrl_c_for_its_teardown() {
         eval "$(sed '/^#/q' "$TMPDIR/addresses")"
         trap '"$KLAMM" topic create t; exit' INT
         echo started
-        sleep 60"#;
+        while sleep 0.05; do :; done"#;
     fs::write(sandbox.0.path().join("script"), script).unwrap();
     let (mut terminal, _) = sandbox.start(
         r#"exec script --quiet --return /dev/null --command 'exec env --default-signal sh "$TMPDIR/script"'"#,
