@@ -7,11 +7,11 @@ use std::time::Instant;
 use bytes::{Bytes, BytesMut};
 use klamm::model::Timestamp;
 use klamm::protocol::{
-    decode_request, encode_request, produce, split_frame, ApiKey, Records, RequestHeader,
-    FRAME_BYTES_MAX,
+    ApiKey, FRAME_BYTES_MAX, Records, RequestHeader, decode_request, encode_request, produce,
+    split_frame,
 };
 use klamm::record::{
-    validate, Batch, BatchBuilder, Codec, KeyRule, Limits, ProducerStamp, TimestampRule,
+    Batch, BatchBuilder, Codec, KeyRule, Limits, ProducerStamp, TimestampRule, validate,
 };
 
 const ROUNDS: usize = 15;

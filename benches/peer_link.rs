@@ -23,9 +23,9 @@ use klamm::actors::service::Services;
 use klamm::actors::status::Registry;
 use klamm::config::TlsMode;
 use klamm::model::{BrokerId, Incarnation};
-use klamm::protocol::peer::{CallError, Kind, PeerSecret, VERSIONS};
 use klamm::protocol::Segments;
-use rustix::time::{clock_gettime, ClockId};
+use klamm::protocol::peer::{CallError, Kind, PeerSecret, VERSIONS};
+use rustix::time::{ClockId, clock_gettime};
 use tokio::sync::mpsc;
 
 const ROUNDS: usize = 7;

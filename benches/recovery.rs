@@ -10,9 +10,9 @@ use std::time::{Duration, Instant};
 
 use klamm::client::{Admin, Client, NewTopic, Producer, ProducerConfig, ProducerRecord};
 use klamm::model::BrokerId;
+use klamm_harness::Cluster;
 use klamm_harness::paced_writer::PacedWriter;
 use klamm_harness::rng::noise;
-use klamm_harness::Cluster;
 use tokio::time::sleep;
 
 const NODES: usize = 3;

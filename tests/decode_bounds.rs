@@ -7,10 +7,10 @@ use std::cell::Cell;
 use bytes::{Bytes, BytesMut};
 use klamm::model::{ErrorCode, Timestamp};
 use klamm::protocol::{
-    decode_request, decode_response, fetch, metadata, split_frame, ApiKey, FRAME_BYTES_MAX,
+    ApiKey, FRAME_BYTES_MAX, decode_request, decode_response, fetch, metadata, split_frame,
 };
 use klamm::record::{
-    validate, Batch, BatchBuilder, Codec, KeyRule, Limits, ProducerStamp, TimestampRule,
+    Batch, BatchBuilder, Codec, KeyRule, Limits, ProducerStamp, TimestampRule, validate,
 };
 
 /// Counts what a thread has allocated and not freed, and the most that this ever was.

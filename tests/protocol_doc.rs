@@ -10,8 +10,8 @@ use std::path::Path;
 
 use klamm::engine::metadata::TOPIC_CONFIG_KEYS;
 use klamm::model::ErrorCode;
-use klamm::protocol::api::Needs;
 use klamm::protocol::ApiKey;
+use klamm::protocol::api::Needs;
 
 /// A struct as its source declares it.
 #[derive(Debug, Clone)]

@@ -5,12 +5,12 @@ use std::time::{Duration, Instant};
 
 use klamm::client::{Client, ClientConfig, NewTopic, ProducerConfig, ProducerRecord, Resource};
 use klamm::protocol::incremental_alter_configs::AlterConfigOp;
+use klamm_harness::Node;
 use klamm_harness::paced_writer::PacedWriter;
 use klamm_harness::rng::Rng;
-use klamm_harness::Node;
 use tokio::time::sleep;
 
-use crate::{next_record, BYTES, SEGMENT_BYTES, VALUE_BYTES};
+use crate::{BYTES, SEGMENT_BYTES, VALUE_BYTES, next_record};
 
 const COMPACTED: &str = "compacted";
 const LIVE: &str = "live";

@@ -3,8 +3,8 @@
 
 use std::error::Error;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use klamm::model::{LeaderEpoch, Timestamp};
@@ -17,7 +17,7 @@ use klamm::storage::log_marker::LogLocation;
 use klamm_harness::process::memory_bytes;
 use klamm_harness::rng::Rng;
 
-use crate::{next_record, BYTES, SEGMENT_BYTES, VALUE_BYTES};
+use crate::{BYTES, SEGMENT_BYTES, VALUE_BYTES, next_record};
 
 const ROUNDS: usize = 3;
 const RECORDS_A_BATCH: usize = 16;
@@ -27,7 +27,9 @@ const ALONE: Duration = Duration::from_secs(3);
 
 pub fn measure() -> Result<(), Box<dyn Error>> {
     let temporary = tempfile::tempdir()?;
-    println!("| codec | MiB before | after | s | MB/s | memory MiB before | highest | append and sync µs p50 / p99 alone | beside it |");
+    println!(
+        "| codec | MiB before | after | s | MB/s | memory MiB before | highest | append and sync µs p50 / p99 alone | beside it |"
+    );
     println!("|---|---|---|---|---|---|---|---|---|");
     for codec in [Codec::None, Codec::Lz4] {
         for round in 0..ROUNDS {

@@ -13,7 +13,7 @@ use klamm_harness::Cluster;
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
-use crate::{summary, WAIT_MAX};
+use crate::{WAIT_MAX, summary};
 
 const TOPIC: &str = "committed";
 const GROUP: &str = "committers";

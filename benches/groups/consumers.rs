@@ -17,7 +17,7 @@ use tokio::time::sleep;
 use crate::members::{GROUP, SESSION, TOPIC};
 use crate::rebalance::{MEMBERS, PARTITIONS};
 use crate::wire::Wire;
-use crate::{summary, WAIT_MAX};
+use crate::{WAIT_MAX, summary};
 
 const JOIN: i32 = 0;
 const LEAVE: i32 = -1;
@@ -260,7 +260,9 @@ pub async fn measure(rounds: usize) {
     let (roll, begun) = (Roll::default(), Instant::now());
     let (mut members, mut epoch) = gather(&coordinator, &roll).await;
     let took = begun.elapsed().as_millis();
-    println!("| {MEMBERS} members of the consumer protocol (KIP-848) share {PARTITIONS} partitions after they were started at once | {took} ms |");
+    println!(
+        "| {MEMBERS} members of the consumer protocol (KIP-848) share {PARTITIONS} partitions after they were started at once | {took} ms |"
+    );
 
     let (mut leaves, mut losses) = (Vec::new(), Vec::new());
     for round in 0..2 * rounds {

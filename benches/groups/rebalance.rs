@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use klamm_harness::Cluster;
 use tokio::task::spawn_blocking;
 
-use crate::members::{Board, Member, GROUP, ROLE, SESSION, TOPIC};
+use crate::members::{Board, GROUP, Member, ROLE, SESSION, TOPIC};
 use crate::summary;
 
 pub const MEMBERS: usize = 100;
@@ -27,7 +27,9 @@ pub async fn measure(leaves: usize, kills: usize) {
     }
     await_even(&board, MEMBERS).await;
     let took = begun.elapsed().as_millis();
-    println!("| {MEMBERS} members share {PARTITIONS} partitions after they were started one by one | {took} ms |");
+    println!(
+        "| {MEMBERS} members share {PARTITIONS} partitions after they were started one by one | {took} ms |"
+    );
 
     measure_leaves(leaves, &mut members, &bootstrap, &board).await;
     measure_kills(kills, &mut members, &bootstrap, &board).await;

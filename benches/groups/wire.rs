@@ -1,8 +1,8 @@
 //! An async connection with Kafka's protocol, which sends one request after the other.
 
 use bytes::BytesMut;
-use klamm::protocol::frame::{split_frame, FRAME_BYTES_MAX};
 use klamm::protocol::Api;
+use klamm::protocol::frame::{FRAME_BYTES_MAX, split_frame};
 use klamm_harness::wire::{kafka_frame, kafka_response};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;

@@ -5,8 +5,8 @@ use std::collections::HashMap;
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
-use anyhow::{ensure, Result};
-use klamm_streams::client::{murmur2, Consumer, Producer, ProducerRecord, StartAt};
+use anyhow::{Result, ensure};
+use klamm_streams::client::{Consumer, Producer, ProducerRecord, StartAt, murmur2};
 use klamm_streams::format::RecordView;
 use klamm_streams::{Client, Timestamp};
 

@@ -5,8 +5,8 @@
 #![no_main]
 
 use bytes::{Bytes, BytesMut};
-use klamm::protocol::{split_frame, ApiKey, Encoding, FRAME_BYTES_MAX};
-use klamm::record::{validate, KeyRule, Limits, TimestampRule};
+use klamm::protocol::{ApiKey, Encoding, FRAME_BYTES_MAX, split_frame};
+use klamm::record::{KeyRule, Limits, TimestampRule, validate};
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|data: &[u8]| {
@@ -40,11 +40,18 @@ fuzz_target!(|data: &[u8]| {
 fn kafka_request(choice: u8, version: u8, body: &[u8]) -> Bytes {
     let offered: Vec<(ApiKey, i16)> = ApiKey::ALL
         .iter()
-        .flat_map(|api| api.kafka_versions().into_iter().flatten().map(|v| (*api, v)))
+        .flat_map(|api| {
+            api.kafka_versions()
+                .into_iter()
+                .flatten()
+                .map(|v| (*api, v))
+        })
         .collect();
     let number = usize::from(choice) << 8 | usize::from(version);
     let (api, version) = offered[number % offered.len()];
-    let mut bytes = [api as i16, version, 0, 7, -1].map(i16::to_be_bytes).concat();
+    let mut bytes = [api as i16, version, 0, 7, -1]
+        .map(i16::to_be_bytes)
+        .concat();
     if api.is_flexible(version) {
         bytes.push(0);
     }

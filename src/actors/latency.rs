@@ -3,7 +3,7 @@
 use std::sync::LazyLock;
 use std::time::Duration;
 
-use prometheus::{register_histogram, Histogram};
+use prometheus::{Histogram, register_histogram};
 
 /// In seconds, from an answer without a disk to the longest wait of a fetch.
 pub const BUCKETS: [f64; 15] = [

@@ -6,11 +6,11 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
-use std::sync::atomic::{AtomicI64, AtomicU64, AtomicU8};
+use std::sync::atomic::{AtomicI64, AtomicU8, AtomicU64};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use klamm_model::{lock, Timestamp, Uptime};
+use klamm_model::{Timestamp, Uptime, lock};
 
 /// The failures of all actors of this process, so that nobody has to look at each actor to learn that there were none.
 static FAILURES: AtomicU64 = AtomicU64::new(0);

@@ -11,10 +11,10 @@ use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
-use tokio::time::{sleep_until, timeout, Instant};
+use tokio::time::{Instant, sleep_until, timeout};
 
 pub use config::ClientConfig;
-pub(super) use topics::{is_stale_metadata, leader_in, TOPIC_PROPAGATION};
+pub(super) use topics::{TOPIC_PROPAGATION, is_stale_metadata, leader_in};
 
 use super::admin::check_code;
 use super::connection::{Connection, Purpose};
@@ -24,8 +24,8 @@ use super::{
     Admin, Appender, ClientError, Consumer, ConsumerConfig, Producer, ProducerConfig, Security,
     TransactionConfig,
 };
-use klamm_model::{lock, BrokerId, Caller, Isolation};
-use klamm_protocol::{act_as, metadata, Api, Encoding};
+use klamm_model::{BrokerId, Caller, Isolation, lock};
+use klamm_protocol::{Api, Encoding, act_as, metadata};
 
 /// The code of an `async fn` is compiled again in each crate that awaits it, and that of a boxed future only here. So large
 /// functions that are off the paths of records return this.

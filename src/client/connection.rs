@@ -20,15 +20,15 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
-use tokio::sync::{mpsc, oneshot, Notify, OwnedSemaphorePermit, Semaphore};
-use tokio::time::{sleep, timeout, timeout_at, Instant};
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::node::{self, NodeDialer, NodeRoute};
 use super::{ClientConfig, ClientError, Security};
 use klamm_model::lock;
 use klamm_protocol::fetch::QUOTA_WAIT_MAX;
 use klamm_protocol::kafka::Field;
-use klamm_protocol::{api_versions, Api, ApiKey, EncodeError, Encoding, RequestHeader, Segments};
+use klamm_protocol::{Api, ApiKey, EncodeError, Encoding, RequestHeader, Segments, api_versions};
 
 use dial::dial;
 use encoding::{common_versions, decode_response, encode_request, handshake_version};

@@ -5,15 +5,15 @@ use std::future::Future;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use tokio::time::{sleep, timeout, Instant};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::admin::{check_code, only_result};
 use super::cluster::{Boxed, LEADER_CHECK_INTERVAL};
 use super::connection::{Call, Connection, Purpose};
 use super::{Client, ClientError};
-use klamm_model::{lock, BrokerId, ErrorCode};
+use klamm_model::{BrokerId, ErrorCode, lock};
 use klamm_protocol::find_coordinator::{KEY_GROUP, KEY_TRANSACTION};
-use klamm_protocol::{find_coordinator, Api};
+use klamm_protocol::{Api, find_coordinator};
 
 /// After this time without an answer the coordinator is looked up again: it may hang, and the group may have moved.
 const LOOKUP_INTERVAL: Duration = Duration::from_secs(1);

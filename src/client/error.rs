@@ -268,7 +268,9 @@ pub enum ProduceError {
         message: String,
     },
     /// The retries are used up, or another one can't help. The record may have been appended, unless it was never sent.
-    #[error("partition {topic}-{partition} did not acknowledge the batch within {after:?}: {last_error}")]
+    #[error(
+        "partition {topic}-{partition} did not acknowledge the batch within {after:?}: {last_error}"
+    )]
     DeliveryTimeout {
         /// The topic's name.
         topic: String,

@@ -7,13 +7,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::admin::only_result;
-use super::coordinator::{has_moved, refused, Coordinator};
+use super::coordinator::{Coordinator, has_moved, refused};
 use super::{Admin, ClientError};
 use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, Offset};
 use klamm_protocol::offset_commit::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use klamm_protocol::{
-    consumer_group_describe, delete_groups, describe_groups, list_groups, offset_commit,
-    offset_fetch, Api,
+    Api, consumer_group_describe, delete_groups, describe_groups, list_groups, offset_commit,
+    offset_fetch,
 };
 
 pub(super) use in_transaction::TransactionStamp;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 
-use klamm_model::{host_port, BrokerId, ErrorCode, LeaderEpoch, TopicId};
+use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, TopicId, host_port};
 use klamm_protocol::metadata::{MetadataResponseTopic, Response};
 
 /// A broker and its address for clients.

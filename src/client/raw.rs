@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use crate::connection::Purpose;
 use crate::{Client, ClientError, TopicMetadata};
 use klamm_model::{BrokerId, ErrorCode};
-use klamm_protocol::{fetch, metadata, produce, Api};
+use klamm_protocol::{Api, fetch, metadata, produce};
 
 pub use crate::aborted::AbortedTransactions;
 

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use crate::{token_file, ClientError};
-use klamm_protocol::sasl::node::NodeKey;
+use crate::{ClientError, token_file};
 use klamm_protocol::sasl::Credentials;
+use klamm_protocol::sasl::node::NodeKey;
 use klamm_transport::ClientTls;
 
 /// TLS and credentials for [`Client::connect_with`](crate::Client::connect_with). By default there are none.

@@ -153,11 +153,13 @@ async fn a_seek_drops_what_was_fetched_ahead() {
         assert_eq!(read(&mut consumer, 1).await[0].1, wanted);
     }
     consumer.seek(TOPIC, 0, StartAt::End).await.unwrap();
-    assert!(consumer
-        .poll(Duration::from_millis(50))
-        .await
-        .unwrap()
-        .is_empty());
+    assert!(
+        consumer
+            .poll(Duration::from_millis(50))
+            .await
+            .unwrap()
+            .is_empty()
+    );
     fill(&client, 1, Codec::None).await;
     assert_eq!(
         read(&mut consumer, 1).await[0].1,
@@ -165,11 +167,13 @@ async fn a_seek_drops_what_was_fetched_ahead() {
         "a long poll is woken"
     );
     // A long poll waits at the end now. Its response must be dropped after the seek.
-    assert!(consumer
-        .poll(Duration::from_millis(50))
-        .await
-        .unwrap()
-        .is_empty());
+    assert!(
+        consumer
+            .poll(Duration::from_millis(50))
+            .await
+            .unwrap()
+            .is_empty()
+    );
     consumer
         .seek(TOPIC, 0, StartAt::Offset(Offset(150)))
         .await
@@ -202,11 +206,13 @@ async fn an_offset_out_of_range_follows_the_reset_policy() {
             .await
             .unwrap();
         if policy == OffsetReset::Latest {
-            assert!(consumer
-                .poll(Duration::from_millis(100))
-                .await
-                .unwrap()
-                .is_empty());
+            assert!(
+                consumer
+                    .poll(Duration::from_millis(100))
+                    .await
+                    .unwrap()
+                    .is_empty()
+            );
             assert_eq!(consumer.position(TOPIC, 0), Some(Offset(first)));
         } else {
             assert_eq!(read(&mut consumer, 1).await[0].1, first);
@@ -231,11 +237,13 @@ async fn fetching_continues_after_errors_and_stops_at_corruption() {
     broker.state().fetch_error = Some(ErrorCode::NotLeaderOrFollower);
     let mut consumer = client.consumer(ConsumerConfig::default());
     consumer.assign(TOPIC, 0, StartAt::Beginning).await.unwrap();
-    assert!(consumer
-        .poll(Duration::from_millis(50))
-        .await
-        .unwrap()
-        .is_empty());
+    assert!(
+        consumer
+            .poll(Duration::from_millis(50))
+            .await
+            .unwrap()
+            .is_empty()
+    );
     broker.state().fetch_error = None;
     assert_eq!(read(&mut consumer, 50).await.len(), 50);
 

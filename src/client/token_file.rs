@@ -7,8 +7,8 @@ use std::sync::Mutex;
 
 use crate::ClientError;
 use klamm_model::lock;
-use klamm_protocol::sasl::oauth::TOKEN_BYTES_MAX;
 use klamm_protocol::sasl::Credentials;
+use klamm_protocol::sasl::oauth::TOKEN_BYTES_MAX;
 
 /// Leaves room for white space around the token.
 const FILE_BYTES_MAX: usize = TOKEN_BYTES_MAX + 1024;

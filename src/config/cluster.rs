@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize, Serializer};
 
 use super::checks::{key, require};
 use super::listeners::host_and_port;
-use super::{text_file, Config, ConfigError};
-use klamm_model::{host_port, join, BrokerId};
+use super::{Config, ConfigError, text_file};
+use klamm_model::{BrokerId, host_port, join};
 
 pub use klamm_model::ReplicaSelector;
 
@@ -298,7 +298,9 @@ fn validate_nodes(config: &Config) -> Result<(), ConfigError> {
     require(
         cluster.node(this).is_some() || config.listeners.peer.advertised.is_some(),
         key,
-        format!("must include this node, {this} (node.id), unless listeners.peer.advertised says where it is"),
+        format!(
+            "must include this node, {this} (node.id), unless listeners.peer.advertised says where it is"
+        ),
     )
 }
 

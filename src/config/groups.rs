@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::checks::{key, require, INTERVAL_MS_MIN, TIMEOUT_MS_MAX};
 use super::ConfigError;
+use super::checks::{INTERVAL_MS_MIN, TIMEOUT_MS_MAX, key, require};
 
 pub use klamm_model::MigrationPolicy;
 

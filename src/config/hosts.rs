@@ -28,7 +28,7 @@ impl FromStr for Host {
             _ => {
                 return Err(format!(
                     "{text:?} must be HOST or HOST:PORT, without a scheme, a path or a wildcard"
-                ))
+                ));
             }
         };
         let name = name.to_owned();

@@ -15,25 +15,25 @@ use serde::{Deserialize, Serialize};
 
 use klamm_model::BrokerId;
 
-pub use audit::{Audit, AUDIT_BATCH_BYTES_MAX};
+pub use audit::{AUDIT_BATCH_BYTES_MAX, Audit};
 pub use bind::Bind;
 pub use cluster::{
-    Cluster, ClusterNode, ClusterNodes, ReplicaSelector, Secret, Voters, GENERATED_SECRET_FILE,
-    SECRET_BYTES_MIN,
+    Cluster, ClusterNode, ClusterNodes, GENERATED_SECRET_FILE, ReplicaSelector, SECRET_BYTES_MIN,
+    Secret, Voters,
 };
 pub use connect::{Connect, List};
 pub use console::ConsoleMode;
 pub use groups::{ConsumerAssignor, ConsumerAssignors, Groups, MigrationPolicy};
 pub use hosts::{Host, Hosts};
 pub use listeners::{
-    HttpListener, Listener, Listeners, PeerListener, Protocol, FRAME_OVERHEAD_BYTES,
-    PEER_FRAME_BYTES_MAX,
+    FRAME_OVERHEAD_BYTES, HttpListener, Listener, Listeners, PEER_FRAME_BYTES_MAX, PeerListener,
+    Protocol,
 };
 pub use load::ConfigError;
 pub use log::{DirectIo, Evict, FlushPolicy, Log, TimestampType};
 pub use remote::{BucketUrl, Cloud, CredentialSource, Remote};
 pub use security::{Authentication, Authorization, OAuth, Security, SuperUsers, Tls, TlsMode};
-pub use settings::{without_defaults, Settings};
+pub use settings::{Settings, without_defaults};
 pub use transactions::Transactions;
 
 /// Declares a section with the default of each key.

@@ -7,7 +7,7 @@ use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 
-use super::checks::{key, require, Key};
+use super::checks::{Key, key, require};
 use super::{Authentication, Bind, ConfigError, ConsoleMode, Hosts, Log, TlsMode};
 
 /// Room in a frame for names and numbers, beside the largest record batch.

@@ -10,7 +10,7 @@ use config::{Environment, File, FileFormat, Value, ValueKind};
 use thiserror::Error;
 
 use super::choices::choices;
-use super::{text_file, Config, Listener};
+use super::{Config, Listener, text_file};
 
 /// Variables are named `KLAMM__SECTION__KEY`.
 const ENVIRONMENT_PREFIX: &str = "KLAMM";

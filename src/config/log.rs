@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::checks::key;
 use super::ConfigError;
+use super::checks::key;
 
 pub use klamm_model::{DirectIo, Evict, TimestampType};
 

@@ -102,7 +102,7 @@ impl Remote {
         let cloud = match &*scheme.to_ascii_lowercase() {
             // A mistyped scheme must not become a local directory.
             "file" if !rest.is_empty() && !rest.contains(':') => {
-                return Ok(Some(BucketUrl::Directory(Path::new(rest))))
+                return Ok(Some(BucketUrl::Directory(Path::new(rest))));
             }
             "s3" | "s3a" => Cloud::S3,
             "gs" => Cloud::Google,
@@ -156,8 +156,20 @@ pub(super) fn validate(
     let is_for_cloud =
         lent.is_empty() && (remote.endpoint.is_some() || remote.credentials.is_some());
     match url {
-        None => require(remote.backup_key_file.is_none() && !is_for_cloud, "remote.url", "is missing"),
-        Some(BucketUrl::Directory(_)) => require(!is_for_cloud, "remote.url", "is a directory, which has no endpoint and no credentials; a bucket is written s3://name"),
-        Some(BucketUrl::Cloud(..)) => require(remote.credentials.is_some(), "remote.credentials", "must name their source: static, file, web_identity or instance_role"),
+        None => require(
+            remote.backup_key_file.is_none() && !is_for_cloud,
+            "remote.url",
+            "is missing",
+        ),
+        Some(BucketUrl::Directory(_)) => require(
+            !is_for_cloud,
+            "remote.url",
+            "is a directory, which has no endpoint and no credentials; a bucket is written s3://name",
+        ),
+        Some(BucketUrl::Cloud(..)) => require(
+            remote.credentials.is_some(),
+            "remote.credentials",
+            "must name their source: static, file, web_identity or instance_role",
+        ),
     }
 }

@@ -2,9 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::ConfigError;
 use super::checks::key;
 use super::groups::INTERNAL_PARTITIONS_MAX;
-use super::ConfigError;
 
 section! {
     /// `[transactions]`: transactions and their coordinators. The keys are Kafka's, which start with

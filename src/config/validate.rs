@@ -1,9 +1,9 @@
 //! Checks the sections of a config, and those without a file of their own here.
 
-use super::checks::{key, require, TIMEOUT_MS_MAX};
+use super::checks::{TIMEOUT_MS_MAX, key, require};
 use super::{
-    audit, cluster, connect, groups, listeners, log, remote, security, transactions, Actors,
-    Config, ConfigError, Metadata, Node, Shutdown, Topics,
+    Actors, Config, ConfigError, Metadata, Node, Shutdown, Topics, audit, cluster, connect, groups,
+    listeners, log, remote, security, transactions,
 };
 
 /// actix's default of 16 makes messages between threads 12 times as expensive.

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Operation, PatternType, Permission, Principal, Resource, ResourceType, CLUSTER_RESOURCE_NAME,
+    CLUSTER_RESOURCE_NAME, Operation, PatternType, Permission, Principal, Resource, ResourceType,
 };
 
 /// As a literal name every resource, and as a host every address.

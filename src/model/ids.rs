@@ -272,8 +272,10 @@ mod tests {
         };
         assert_eq!(id.to_string().parse(), Ok(id));
         assert!("no-uuid-3".parse::<PartitionId>().is_err());
-        assert!(format!("{}--1", id.topic_id)
-            .parse::<PartitionId>()
-            .is_err());
+        assert!(
+            format!("{}--1", id.topic_id)
+                .parse::<PartitionId>()
+                .is_err()
+        );
     }
 }

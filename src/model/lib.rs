@@ -40,12 +40,12 @@ mod time;
 mod transaction;
 
 pub use acl::{
-    validate_user_name, Acl, AclFilter, Addresses, Host, PatternFilter, ACL_EVERYONE,
-    ACL_TEXT_BYTES_MAX, ACL_WILDCARD, USER_NAME_BYTES_MAX,
+    ACL_EVERYONE, ACL_TEXT_BYTES_MAX, ACL_WILDCARD, Acl, AclFilter, Addresses, Host, PatternFilter,
+    USER_NAME_BYTES_MAX, validate_user_name,
 };
 pub use authentication::Authentication;
 pub use backoff::Backoff;
-pub use credential::{ScramCredential, ScramMechanism, TokenKey, SCRAM_ITERATIONS};
+pub use credential::{SCRAM_ITERATIONS, ScramCredential, ScramMechanism, TokenKey};
 pub use error_code::ErrorCode;
 pub use ids::{
     BrokerId, ClusterId, DirectoryId, Incarnation, LeaderEpoch, PartitionEpoch, PartitionId,
@@ -60,13 +60,13 @@ pub use mirror::{MIRROR_CUT_OVER_CONFIG, MIRROR_SOURCE_CONFIG};
 pub use offset::Offset;
 pub use plural::plural;
 pub use principal::{Caller, Principal};
-pub use quota::{quota_value, QuotaEntity, QuotaKind, QUOTA_NAME_BYTES_MAX, QUOTA_UNLIMITED};
-pub use refusal::{cut_message, Refusal, ERROR_MESSAGE_BYTES_MAX};
+pub use quota::{QUOTA_NAME_BYTES_MAX, QUOTA_UNLIMITED, QuotaEntity, QuotaKind, quota_value};
+pub use refusal::{ERROR_MESSAGE_BYTES_MAX, Refusal, cut_message};
 pub use resource::{
-    Operation, PatternType, Permission, Resource, ResourceType, CLUSTER_RESOURCE_NAME,
+    CLUSTER_RESOURCE_NAME, Operation, PatternType, Permission, Resource, ResourceType,
 };
 pub use retention::RetentionLimits;
-pub use role::{validate_role_name, RoleChange, ROLE_NAME_BYTES_MAX};
+pub use role::{ROLE_NAME_BYTES_MAX, RoleChange, validate_role_name};
 pub use schema_rule::{SchemaRule, SchemaRules, SchemaValidation, SubjectNameStrategy};
 pub use settings::{
     Authorization, DirectIo, Evict, MigrationPolicy, ReplicaSelector, TimestampType,

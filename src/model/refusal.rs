@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use super::{truncated, ErrorCode};
+use super::{ErrorCode, truncated};
 
 /// The maximum length of a message in a response. Longer ones are truncated: a message may quote the request, and
 /// Kafka's encoding has no strings of 32 KiB.

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{ErrorCode, Principal, Refusal, ACL_EVERYONE, ACL_TEXT_BYTES_MAX, ACL_WILDCARD};
+use super::{ACL_EVERYONE, ACL_TEXT_BYTES_MAX, ACL_WILDCARD, ErrorCode, Principal, Refusal};
 
 /// The maximum length of a role's name.
 pub const ROLE_NAME_BYTES_MAX: usize = 255;

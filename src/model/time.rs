@@ -7,9 +7,9 @@
 //! Only actors, clients and tools read the clocks: the pure cores get the time as an argument.
 
 use std::ops::{Add, Sub};
+use std::sync::LazyLock;
 #[cfg(feature = "chaos")]
 use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
-use std::sync::LazyLock;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use serde::{Deserialize, Serialize};

@@ -13,10 +13,10 @@ use thiserror::Error;
 use super::deserializer::decode_body;
 use super::frame::Segments;
 use super::records::with_frame;
-use super::scan::{scan, Payload, ScanError, REQUEST_VALUES_MAX, RESPONSE_VALUES_MAX};
+use super::scan::{Payload, REQUEST_VALUES_MAX, RESPONSE_VALUES_MAX, ScanError, scan};
 use super::sink::Sink;
-use super::{api_versions, Api, ApiKey, Request, Response};
-use klamm_model::{cut_message, ErrorCode};
+use super::{Api, ApiKey, Request, Response, api_versions};
+use klamm_model::{ErrorCode, cut_message};
 
 /// Longest client ID. A longer one is refused.
 pub const CLIENT_ID_BYTES_MAX: usize = 255;

@@ -14,7 +14,7 @@ use serde::de::{
 use serde::forward_to_deserialize_any;
 
 use super::kafka::DecodeError;
-use super::scan::{read_value, ScanError};
+use super::scan::{ScanError, read_value};
 
 /// Each byte as an integer of MessagePack, since a `bin` can stand for a list of small integers.
 static INTEGERS: [[u8; 2]; 256] = {
@@ -278,7 +278,7 @@ mod tests {
     use serde::{Deserialize, Serialize};
 
     use super::*;
-    use crate::scan::{scan, Payload};
+    use crate::scan::{Payload, scan};
 
     #[derive(Debug, PartialEq, Serialize, Deserialize)]
     struct Sample {

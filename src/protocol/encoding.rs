@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use super::kafka::{self, KafkaError};
-use super::{codec, ApiKey, EncodeError, Request, Response, Segments};
+use super::{ApiKey, EncodeError, Request, Response, Segments, codec};
 use klamm_model::Refusal;
 
 /// The encoding of a listener's messages.

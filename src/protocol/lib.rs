@@ -28,14 +28,13 @@ mod tests;
 
 pub use api::{Api, ApiKey, Request, Response};
 pub use codec::{
-    decode_request, decode_response, encode_error, encode_request, encode_response,
-    response_correlation_id, Answer, DecodeError, EncodeError, ErrorResponse, RequestError,
-    RequestHeader,
+    Answer, DecodeError, EncodeError, ErrorResponse, RequestError, RequestHeader, decode_request,
+    decode_response, encode_error, encode_request, encode_response, response_correlation_id,
 };
 pub use encoding::{Decoded, Encoding, Envelope, Refused};
 pub use frame::{
-    split_frame, FrameError, Segments, ANSWER_BYTES_MAX, FRAME_BYTES_MAX, FRAME_BYTES_MAX_INITIAL,
-    FRAME_BYTES_MAX_UNGREETED,
+    ANSWER_BYTES_MAX, FRAME_BYTES_MAX, FRAME_BYTES_MAX_INITIAL, FRAME_BYTES_MAX_UNGREETED,
+    FrameError, Segments, split_frame,
 };
 pub use messages::*;
 pub use opaque::Opaque;

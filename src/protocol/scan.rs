@@ -154,7 +154,7 @@ pub(super) fn read_value(bytes: &[u8], at: usize) -> Result<Value, ScanError> {
         0xdc => array(2, length(2)?),
         0xdd => array(4, length(4)?),
         0x80..=0x8f | 0xc1 | 0xc7..=0xc9 | 0xd4..=0xd8 | 0xde | 0xdf => {
-            return Err(ScanError::Kind { at })
+            return Err(ScanError::Kind { at });
         }
     })
 }

@@ -3,8 +3,8 @@
 use bytes::{Bytes, BytesMut};
 
 use super::codec::EncodeError;
-use super::frame::{Segments, FRAME_LENGTH_BYTES};
-use super::records::{take_payload, OWN_PIECE_BYTES_MIN};
+use super::frame::{FRAME_LENGTH_BYTES, Segments};
+use super::records::{OWN_PIECE_BYTES_MIN, take_payload};
 
 /// Initial capacity: enough for most messages without a payload.
 const HEAD_BYTES: usize = 256;

@@ -4,7 +4,7 @@
 use bytes::{Bytes, BytesMut};
 use proptest::prelude::*;
 
-use super::api::{for_each_api, ForEachApi};
+use super::api::{ForEachApi, for_each_api};
 use super::arbitrary::message;
 use super::*;
 use klamm_model::ErrorCode;

@@ -10,10 +10,10 @@
 use async_raft::NodeId;
 use tokio::sync::watch;
 
-use super::network::PeerClient;
-use super::state_copy::{fetch, CopyKind, StateCopy};
-use super::storage::Storage;
 use super::RaftError;
+use super::network::PeerClient;
+use super::state_copy::{CopyKind, StateCopy, fetch};
+use super::storage::Storage;
 
 /// Waits until a leader's log starts above the end of this one, and copies that leader's state.
 pub(super) async fn fetch_missing_state(

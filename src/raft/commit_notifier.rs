@@ -8,11 +8,11 @@ use async_raft::NodeId;
 use futures_util::future::join_all;
 use tokio::sync::watch;
 
+use super::Leadership;
 use super::followers::Followers;
 use super::network::Network;
 use super::rpc::Append;
 use super::storage::Storage;
-use super::Leadership;
 
 pub(super) struct CommitNotifier<'a> {
     pub id: NodeId,

@@ -4,13 +4,13 @@
 use async_raft::NodeId;
 use tokio::sync::{mpsc, watch};
 
+use super::RaftError;
 use super::guard::{receive, vote};
 use super::handle::Core;
 use super::network::PeerClient;
 use super::rollback::diverged;
 use super::rpc::{Append, Appended, Reply, Request};
-use super::server::{respond, Answer};
-use super::RaftError;
+use super::server::{Answer, respond};
 
 /// A queued request.
 pub(super) struct CoreRequest {

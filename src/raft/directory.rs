@@ -15,10 +15,10 @@ use std::sync::Mutex;
 use async_raft::NodeId;
 use serde::{Deserialize, Serialize};
 
+use super::RaftError;
 use super::codec::{decode, encode};
 use super::log::has_entries_or_votes;
-use super::RaftError;
-use klamm_model::{lock, DirectoryId};
+use klamm_model::{DirectoryId, lock};
 use klamm_storage::meta::{MetaBatch, MetaTree};
 
 const KEY_DIRECTORY: &[u8] = b"d";

@@ -10,12 +10,12 @@ use std::time::Duration;
 use async_raft::{NodeId, RaftStorage};
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
-use tokio::time::{sleep, Instant};
+use tokio::time::{Instant, sleep};
 
 use super::log::LogPosition;
 use super::network::PeerClient;
 use super::observers::Observers;
-use super::rpc::{node_id, Envelope, Follow, Followed, Reply, Request};
+use super::rpc::{Envelope, Follow, Followed, Reply, Request, node_id};
 use super::server::respond;
 use super::state_copy::{CopyKind, CopyServer};
 use super::storage::Storage;

@@ -8,11 +8,11 @@ use std::time::Duration;
 use async_raft::NodeId;
 use tokio::sync::Mutex;
 
+use super::RaftError;
 use super::log::{Log, LogPosition};
 use super::network::PeerClient;
 use super::rpc::{Follow, LogEntry, Reply, Request};
-use super::state_copy::{fetch, CopyKind};
-use super::RaftError;
+use super::state_copy::{CopyKind, fetch};
 
 pub(super) struct Fetcher<'a> {
     pub client: &'a PeerClient,

@@ -7,7 +7,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::{codec, Quorum};
+use super::{Quorum, codec};
 use klamm_engine::metadata::change::{Change, Decided, Intent};
 use klamm_model::Refusal;
 

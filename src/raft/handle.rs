@@ -5,7 +5,7 @@
 
 use std::collections::HashSet;
 use std::future::Future;
-use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 use std::{io, thread};
@@ -17,15 +17,15 @@ use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::sleep;
 
-use super::codec::{encode, Applied, LogBatch};
+use super::codec::{Applied, LogBatch, encode};
 use super::directory::{Directory, Role};
 use super::network::{Network, PeerClient};
-use super::proposer::{Answer, ChangeKind, QueuedProposal, PROPOSAL_BYTES_MAX, QUEUED_MAX};
+use super::proposer::{Answer, ChangeKind, PROPOSAL_BYTES_MAX, QUEUED_MAX, QueuedProposal};
 use super::quorum::{Quorum, QuorumView};
 use super::roles::Node;
 use super::rollback::check_sole_voter;
 use super::rpc::{node_id, other_seeds, voters};
-use super::server::{IncomingRpc, INCOMING_MAX};
+use super::server::{INCOMING_MAX, IncomingRpc};
 use super::storage::{Storage, TREE};
 use super::transport::RaftTransport;
 use super::voter::core_config;

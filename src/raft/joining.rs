@@ -16,15 +16,15 @@
 
 use std::collections::HashSet;
 
-use async_raft::storage::HardState;
 use async_raft::NodeId;
+use async_raft::storage::HardState;
 use tokio::sync::mpsc;
-use tokio::time::{sleep, Duration, Instant};
+use tokio::time::{Duration, Instant, sleep};
 
 use super::network::PeerClient;
-use super::rpc::{other_seeds, Greeted, Lead, Request};
-use super::server::{admit, answer_greeting, respond, IncomingRpc};
-use super::state_copy::{fetch, CopyKind, StateCopy};
+use super::rpc::{Greeted, Lead, Request, other_seeds};
+use super::server::{IncomingRpc, admit, answer_greeting, respond};
+use super::state_copy::{CopyKind, StateCopy, fetch};
 use super::{RaftError, RaftSettings};
 use klamm_model::plural;
 
@@ -171,7 +171,9 @@ impl<'a> Joining<'a> {
         let (node, id) = (self.client.id, self.client.directory.id());
         match decision {
             Decision::FormCluster => log::info!("the voters are forming a new cluster"),
-            Decision::Observe => log::info!("the cluster exists already, and this copy of the metadata is new: joining it without a vote"),
+            Decision::Observe => log::info!(
+                "the cluster exists already, and this copy of the metadata is new: joining it without a vote"
+            ),
             Decision::FoundersLost => log::error!(
                 "other nodes in cluster.nodes belong to a cluster, but its voters have no metadata: start them with \
                  their own disks. To found a new cluster instead, stop the other nodes and remove their data"
@@ -180,7 +182,8 @@ impl<'a> Joining<'a> {
                 log::info!("this voter will copy the metadata from the leader once one is elected");
             }
             Decision::Wait { replies, needed } => log::info!(
-                "this voter has no metadata yet: waiting for {} to answer ({replies} so far)", plural(needed, "other node")
+                "this voter has no metadata yet: waiting for {} to answer ({replies} so far)",
+                plural(needed, "other node")
             ),
             Decision::UnknownCopy => log::error!(
                 "the other voters exclude this node, because they know a different copy of its metadata: its disk \

@@ -10,14 +10,14 @@ use std::sync::Arc;
 use async_raft::raft::ClientWriteRequest;
 use async_raft::{NodeId, State};
 use tokio::sync::watch;
-use tokio::time::{interval, sleep, timeout, Duration, Instant, MissedTickBehavior};
+use tokio::time::{Duration, Instant, MissedTickBehavior, interval, sleep, timeout};
 
+use super::Leadership;
 use super::codec::LogBatch;
 use super::followers::Followers;
 use super::handle::Core;
 use super::rpc::broker_id;
 use super::storage::Storage;
-use super::Leadership;
 
 /// After this time the empty entry is written again.
 const BARRIER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -60,7 +60,9 @@ impl LeadershipPublisher<'_> {
                     }
                 }
             } else if !self.has_majority(term) {
-                log::warn!("can't reach a majority of the voters: this node is no longer the active controller");
+                log::warn!(
+                    "can't reach a majority of the voters: this node is no longer the active controller"
+                );
                 self.publish(Leadership::Follower { leader: None });
             }
             tokio::select! {

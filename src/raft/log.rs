@@ -16,16 +16,16 @@ use async_raft::raft::{Entry, EntryPayload};
 use async_raft::storage::HardState;
 use serde::{Deserialize, Serialize};
 
-use super::codec::{decode, encode, LogBatch};
-use super::progress::Progress;
 use super::RaftError;
+use super::codec::{LogBatch, decode, encode};
+use super::progress::Progress;
 use klamm_engine::metadata::voters::Voters;
 use klamm_model::lock;
 use klamm_storage::meta::{MetaBatch, MetaError, MetaTree};
 
 mod parts;
 
-use parts::{bytes_of, entry_key, keys_of, parse_key, put_entries, EntryInfo, PREFIX_ENTRY};
+use parts::{EntryInfo, PREFIX_ENTRY, bytes_of, entry_key, keys_of, parse_key, put_entries};
 
 const KEY_HARD_STATE: &[u8] = b"h";
 /// The index that was known to be committed when the last entry was appended.

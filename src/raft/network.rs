@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Mutex};
 
-use anyhow::{anyhow, Result};
+use anyhow::{Result, anyhow};
 use async_raft::async_trait::async_trait;
 use async_raft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse,
@@ -11,18 +11,18 @@ use async_raft::raft::{
 };
 use async_raft::{NodeId, RaftNetwork};
 use futures_util::future::join_all;
-use tokio::time::{sleep, timeout, Duration, Instant};
+use tokio::time::{Duration, Instant, sleep, timeout};
 
-use super::codec::{decode, encode, LogBatch};
+use super::RaftRpc;
+use super::codec::{LogBatch, decode, encode};
 use super::directory::Directory;
 use super::followers::Followers;
 use super::guard::send::{self, Answer, Checked, LeaderLog, Sent};
 use super::membership::Membership;
 use super::progress::WriteCounts;
-use super::rpc::{broker_id, Answered, Envelope, Greeted, Reply, Request};
+use super::rpc::{Answered, Envelope, Greeted, Reply, Request, broker_id};
 use super::storage::Storage;
 use super::transport::RaftTransport;
-use super::RaftRpc;
 use klamm_model::lock;
 
 /// Sends requests to other voters, and checks that the answers come from the known copies of their

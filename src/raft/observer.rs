@@ -13,14 +13,14 @@ use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_raft::storage::HardState;
 use async_raft::NodeId;
-use tokio::sync::{watch, Mutex};
-use tokio::time::{sleep, Instant};
+use async_raft::storage::HardState;
+use tokio::sync::{Mutex, watch};
+use tokio::time::{Instant, sleep};
 
 use super::feed::{Feed, Source};
 use super::fetcher::{FetchError, Fetcher};
-use super::handle::{stop_requested, Channels};
+use super::handle::{Channels, stop_requested};
 use super::membership::Membership;
 use super::network::PeerClient;
 use super::progress::VoteLimit;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use async_raft::NodeId;
 use tokio::time::Instant;
 
-use klamm_model::{lock, DirectoryId};
+use klamm_model::{DirectoryId, lock};
 
 /// An observer that was silent for longer follows another voter, or is gone. Kafka's value.
 const SESSION: Duration = Duration::from_secs(300);

@@ -5,14 +5,14 @@ use std::collections::HashSet;
 use async_raft::raft::{Entry, EntryPayload};
 use async_raft::storage::HardState;
 
+use super::RaftError;
 use super::directory::{Directory, Role};
 use super::log::LogPosition;
 use super::progress::VoteLimit;
 use super::rpc::broker_id;
 use super::state_copy::StateCopy;
 use super::storage::{Storage, TREE};
-use super::RaftError;
-use klamm_engine::metadata::{MetadataImage, METADATA_VERSION};
+use klamm_engine::metadata::{METADATA_VERSION, MetadataImage};
 use klamm_model::{BrokerId, DirectoryId};
 use klamm_storage::meta::MetaStore;
 

@@ -16,12 +16,12 @@ use std::sync::Mutex;
 use async_raft::NodeId;
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use tokio::sync::{mpsc, oneshot, watch};
-use tokio::time::{sleep, timeout, Duration, Instant};
+use tokio::time::{Duration, Instant, sleep, timeout};
 
 use super::network::{Exclusion, PeerClient};
 use super::rpc::{Lead, Reply, Request};
 use super::{Leadership, RaftSettings};
-use klamm_model::{lock, Backoff};
+use klamm_model::{Backoff, lock};
 
 /// A voter reports no leader after this many missed heartbeats. With a higher number, it would
 /// still report one when the first voter's election timeout expires.
@@ -218,7 +218,7 @@ impl PreVote<'_> {
                     // An earlier build, which doesn't report a leader: don't wait for it.
                     None => return Duration::ZERO,
                     Some(lead) if !lead.is_led => {
-                        return Duration::from_millis(lead.refuses_for_ms)
+                        return Duration::from_millis(lead.refuses_for_ms);
                     }
                     Some(_) => {}
                 }

@@ -11,10 +11,10 @@ use async_raft::NodeId;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
+use super::RaftError;
 use super::codec::{decode, encode};
 use super::log::LogPosition;
-use super::RaftError;
-use klamm_model::{lock, DirectoryId};
+use klamm_model::{DirectoryId, lock};
 use klamm_storage::meta::{MetaBatch, MetaTree};
 
 const KEY_PROGRESS: &[u8] = b"p";

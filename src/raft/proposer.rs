@@ -6,18 +6,18 @@
 
 use std::sync::Arc;
 
-use async_raft::raft::ClientWriteRequest;
 use async_raft::ClientWriteError;
+use async_raft::raft::ClientWriteRequest;
 use bytes::Bytes;
 use tokio::sync::{mpsc, oneshot, watch};
-use tokio::time::{timeout, Duration, Instant};
+use tokio::time::{Duration, Instant, timeout};
 use uuid::Uuid;
 
 use super::codec::{LogBatch, LoggedProposal};
 use super::handle::Core;
 use super::reconfiguration::VoterChange;
 use super::rpc::broker_id;
-use super::storage::{Storage, DISK_TIMEOUT};
+use super::storage::{DISK_TIMEOUT, Storage};
 use super::{Leadership, ProposeError};
 use klamm_engine::metadata::voters::Voters;
 use klamm_engine::metadata::{MetadataCommand, MetadataImage, ProposalId, SessionId};

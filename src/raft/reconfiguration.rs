@@ -3,17 +3,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_raft::raft::{Entry, EntryNormal, EntryPayload};
 use async_raft::RaftStorage;
+use async_raft::raft::{Entry, EntryNormal, EntryPayload};
 use tokio::sync::Mutex;
 use uuid::Uuid;
 
+use super::ProposeError;
 use super::codec::{LogBatch, LoggedProposal};
 use super::fetcher::{FetchError, Fetcher};
 use super::membership::Membership;
 use super::network::{Exclusion, PeerClient};
 use super::proposer::QueuedProposal;
-use super::ProposeError;
 use klamm_engine::metadata::voters::Voters;
 use klamm_engine::metadata::{ProposalId, SessionId};
 use klamm_model::BrokerId;

@@ -5,7 +5,8 @@
 
 use std::sync::Arc;
 
-use super::handle::{stop_requested, Channels};
+use super::RaftSettings;
+use super::handle::{Channels, stop_requested};
 use super::joining::Joining;
 use super::membership::Membership;
 use super::network::PeerClient;
@@ -14,7 +15,6 @@ use super::quorum::QuorumView;
 use super::rollback::start_cautiously;
 use super::server::IncomingRpc;
 use super::voter::Voter;
-use super::RaftSettings;
 
 /// What a node needs in each role, on Raft's own thread.
 pub(super) struct Node {

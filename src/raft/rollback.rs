@@ -9,7 +9,7 @@ use std::future::pending;
 use std::time::Duration;
 
 use async_raft::NodeId;
-use tokio::time::{sleep, Instant};
+use tokio::time::{Instant, sleep};
 
 use super::log::LogPosition;
 use super::membership::Membership;

@@ -2,10 +2,10 @@
 //! with named fields. Variants and fields keep their names, since nodes of several builds read
 //! them.
 
+use async_raft::NodeId;
 use async_raft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, Entry, VoteRequest, VoteResponse,
 };
-use async_raft::NodeId;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 

@@ -14,7 +14,7 @@ use super::log::LogPosition;
 use super::network::PeerClient;
 use super::pre_vote::LeaderContact;
 use super::rpc::{
-    broker_id, node_id, Answered, Envelope, Greeted, Lead, LogSummary, Reply, Request,
+    Answered, Envelope, Greeted, Lead, LogSummary, Reply, Request, broker_id, node_id,
 };
 use super::{Leadership, RaftError, RaftReply, RaftRpc};
 use klamm_model::BrokerId;
@@ -75,7 +75,7 @@ impl Server<'_> {
         }
         let reply = match admit(self.client, &request) {
             Ok(envelope) if Feed::serves(&envelope.message) => {
-                return self.feed.serve(envelope, request.answer)
+                return self.feed.serve(envelope, request.answer);
             }
             Ok(envelope) if matches!(envelope.message, Request::Greet) => {
                 let lead = self.leader_contact.status(*self.leadership.borrow());

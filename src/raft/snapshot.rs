@@ -7,9 +7,9 @@ use std::io::{self, Read, Write};
 
 use serde::{Deserialize, Serialize};
 
+use super::RaftError;
 use super::codec::{self, decode, encode};
 use super::log::LogPosition;
-use super::RaftError;
 use klamm_engine::metadata::MetadataImage;
 use klamm_storage::meta::{MetaBatch, MetaTree, VALUE_BYTES_MAX};
 

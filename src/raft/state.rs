@@ -7,15 +7,15 @@
 //! async-raft also ignores panics in here. So they are caught and stop the node, like a damaged
 //! log, and the half-changed image is neither published nor saved.
 
-use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex};
 
 use async_raft::raft::EntryPayload;
 use tokio::sync::watch;
 
-use super::codec::{check_version, decode_commands, LogBatch};
-use super::log::{Log, LogPosition};
 use super::RaftError;
+use super::codec::{LogBatch, check_version, decode_commands};
+use super::log::{Log, LogPosition};
 use klamm_engine::metadata::{MetadataImage, Proposal};
 use klamm_model::lock;
 

@@ -11,12 +11,12 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Mutex;
 
+use super::RaftError;
 use super::codec::{decode, encode};
 use super::log::LogPosition;
 use super::network::PeerClient;
 use super::rpc::{LogEntry, Part, Reply, Request};
 use super::storage::Storage;
-use super::RaftError;
 use klamm_engine::metadata::MetadataImage;
 
 /// The size of a part.

@@ -14,26 +14,26 @@ use std::collections::HashSet;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
+use async_raft::NodeId;
 use async_raft::raft::EntryPayload;
 use async_raft::storage::HardState;
-use async_raft::NodeId;
 use thiserror::Error;
-use tokio::sync::{watch, Notify};
+use tokio::sync::{Notify, watch};
 use tokio::task::spawn_blocking;
-use tokio::time::{sleep, Duration, Instant};
+use tokio::time::{Duration, Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
+use super::RaftError;
 use super::codec::encode;
 use super::directory::Directory;
 use super::log::{Log, LogPosition};
 use super::pre_vote::PreVoteRequests;
-use super::rpc::{broker_id, LogEntry};
+use super::rpc::{LogEntry, broker_id};
 use super::snapshot::Snapshots;
 use super::state::StateMachine;
 use super::state_copy::{EncodedCopy, StateCopy};
-use super::RaftError;
 use klamm_engine::metadata::voters::Voters;
-use klamm_model::{lock, DirectoryId};
+use klamm_model::{DirectoryId, lock};
 use klamm_storage::meta::{MetaBatch, MetaError, MetaStore};
 
 mod raft_storage;
@@ -307,7 +307,9 @@ impl Storage {
     pub fn log_room(&self, has_room: bool) {
         match (self.lacks_room.swap(!has_room, Ordering::Relaxed), has_room) {
             (false, false) => {
-                log::error!("the disk has no room for the metadata: free some space, or topics can't be created");
+                log::error!(
+                    "the disk has no room for the metadata: free some space, or topics can't be created"
+                );
             }
             (true, true) => log::info!("the disk has room for the metadata again"),
             _ => {}
@@ -388,30 +390,32 @@ impl Storage {
 
     /// The committed state, encoded for a node that lacks it.
     pub async fn copy(&self) -> anyhow::Result<EncodedCopy> {
-        self.blocking(|parts| loop {
-            let (image, position) = parts.state.image_and_position()?;
-            let cut = parts.log.cut_position();
-            let (beginning, entries) = match position.index.checked_sub(1) {
-                Some(before) if position.index > cut.index => {
-                    let term = parts.log.term(before);
-                    let entries = parts.log.entries(position.index, position.index + 1)?;
-                    let beginning = term.map(|term| LogPosition {
-                        index: before,
-                        term,
+        self.blocking(|parts| {
+            loop {
+                let (image, position) = parts.state.image_and_position()?;
+                let cut = parts.log.cut_position();
+                let (beginning, entries) = match position.index.checked_sub(1) {
+                    Some(before) if position.index > cut.index => {
+                        let term = parts.log.term(before);
+                        let entries = parts.log.entries(position.index, position.index + 1)?;
+                        let beginning = term.map(|term| LogPosition {
+                            index: before,
+                            term,
+                        });
+                        (beginning, entries)
+                    }
+                    _ => (Some(position), Vec::new()),
+                };
+                // False if the log was truncated meanwhile.
+                let is_whole = position.index <= cut.index || !entries.is_empty();
+                if let Some(beginning) = beginning.filter(|_| is_whole) {
+                    return EncodedCopy::new(&StateCopy {
+                        image,
+                        position,
+                        beginning,
+                        entries,
                     });
-                    (beginning, entries)
                 }
-                _ => (Some(position), Vec::new()),
-            };
-            // False if the log was truncated meanwhile.
-            let is_whole = position.index <= cut.index || !entries.is_empty();
-            if let Some(beginning) = beginning.filter(|_| is_whole) {
-                return EncodedCopy::new(&StateCopy {
-                    image,
-                    position,
-                    beginning,
-                    entries,
-                });
             }
         })
         .await

@@ -11,7 +11,7 @@ use async_raft::raft::VoteRequest;
 use async_raft::{NodeId, RaftNetwork, State};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use tokio::sync::watch;
-use tokio::time::{sleep, Duration};
+use tokio::time::{Duration, sleep};
 
 use super::handle::Core;
 use super::network::Network;

@@ -17,20 +17,20 @@ use tokio::time::{sleep, timeout};
 use super::catch_up::fetch_missing_state;
 use super::commit_notifier::CommitNotifier;
 use super::feed::{Feed, Source};
-use super::handle::{stop_requested, Core};
+use super::handle::{Core, stop_requested};
 use super::leadership::{self, LeadershipPublisher};
 use super::membership::Membership;
 use super::network::{Exclusion, Network};
 use super::pre_vote::{LeaderContact, PreVote};
 use super::proposer::Proposer;
-use super::reconfiguration::{learn_of, Outcome, VoterChange};
+use super::reconfiguration::{Outcome, VoterChange, learn_of};
 use super::roles::{Next, Node};
 use super::rollback::check_sole_voter;
 use super::rpc::Append;
 use super::server::{IncomingRpc, Server};
 use super::state_copy::StateCopy;
 use super::storage::Storage;
-use super::succession::{leader_exit, Campaign, Victory};
+use super::succession::{Campaign, Victory, leader_exit};
 use super::{Leadership, RaftError, RaftSettings};
 use klamm_model::BrokerId;
 
@@ -160,7 +160,7 @@ impl<'a> Voter<'a> {
                 return Some(Start::AfterExitOf(leader));
             }
             Exit::Won(victory) if self.may_repeat(victory) => {
-                return Some(Start::AfterVictory(victory))
+                return Some(Start::AfterVictory(victory));
             }
             Exit::Change(change) => match change.append(self.node.settings.node, client).await {
                 Outcome::Appended => return Some(Start::AfterChange),

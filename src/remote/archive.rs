@@ -5,18 +5,18 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures_util::{stream, StreamExt, TryStreamExt};
+use futures_util::{StreamExt, TryStreamExt, stream};
 use klamm_bucket::{Bucket, BucketError, Result};
 use klamm_config::Remote;
 use klamm_engine::tier::{Claim, DataObject, KeyId, Manifest, ObjectKind, ObjectName};
 use klamm_model::{ClusterId, LeaderEpoch, PartitionId, TopicId};
-use serde::de::DeserializeOwned;
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 use uuid::Uuid;
 
+use crate::Backup;
 use crate::block::{self, BackupKey};
 use crate::spare_buffers::SpareBuffers;
-use crate::Backup;
 
 const PAGES_AT_ONCE: usize = 16;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use klamm_engine::metadata::{MetadataImage, METADATA_VERSION};
+use klamm_engine::metadata::{METADATA_VERSION, MetadataImage};
 use klamm_engine::tier::{Manifest, ObjectKind, ObjectName};
 use klamm_model::{ClusterId, PartitionId, Timestamp};
 use serde::{Deserialize, Serialize};

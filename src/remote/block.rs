@@ -10,7 +10,7 @@
 use std::num::NonZeroU32;
 use std::path::Path;
 
-use aws_lc_rs::aead::{Aad, Nonce, RandomizedNonceKey, AES_256_GCM, NONCE_LEN};
+use aws_lc_rs::aead::{AES_256_GCM, Aad, NONCE_LEN, Nonce, RandomizedNonceKey};
 use aws_lc_rs::pbkdf2;
 use bytes::{Buf, Bytes};
 use klamm_config::text_file;
@@ -40,7 +40,9 @@ impl BackupKey {
         };
         let text = String::from_iter(text_file::read(path).map_err(failed)?.split_whitespace());
         if text.len() < KEY_CHARS_MIN {
-            return Err(failed(format!("it needs at least {KEY_CHARS_MIN} random characters, as from `openssl rand -hex 32`")));
+            return Err(failed(format!(
+                "it needs at least {KEY_CHARS_MIN} random characters, as from `openssl rand -hex 32`"
+            )));
         }
         let mut derived = [0; 40];
         pbkdf2::derive(

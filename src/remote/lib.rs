@@ -21,9 +21,9 @@ mod spare_buffers;
 #[cfg(test)]
 mod tests;
 
-pub use archive::{new_name, Archive, Folder, Garbage};
+pub use archive::{Archive, Folder, Garbage, new_name};
 pub use backup::Backup;
-pub use data_object::{ObjectBuilder, CHUNK_BYTES, OBJECT_BYTES};
+pub use data_object::{CHUNK_BYTES, OBJECT_BYTES, ObjectBuilder};
 pub use klamm_bucket::{BucketError, Result};
 pub use reader::{Excerpt, Reader, RemotePartition};
 

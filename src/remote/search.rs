@@ -6,7 +6,7 @@ use klamm_engine::tier::DataObject;
 use klamm_model::{Offset, Timestamp};
 use klamm_storage::log::TimestampedOffset;
 
-use crate::{BucketError, RemotePartition, Result, RECORDS_BYTES_MAX};
+use crate::{BucketError, RECORDS_BYTES_MAX, RemotePartition, Result};
 
 impl RemotePartition<'_> {
     /// The first record among these offsets with this timestamp or a later one.

@@ -10,7 +10,7 @@ use tokio::runtime::Handle;
 
 use crate::block::{self, BackupKey};
 use crate::cache::Cache;
-use crate::{new_name, Archive};
+use crate::{Archive, new_name};
 
 #[test]
 fn any_change_of_a_block_or_its_place_is_noticed() {

@@ -36,7 +36,7 @@ use std::path::Path;
 
 pub(crate) use self::batch::write_together;
 pub use self::job::{CheckpointJob, CheckpointOrder};
-use super::fs::{is_unreadable, read_if_there, FileSystem};
+use super::fs::{FileSystem, is_unreadable, read_if_there};
 use super::log::LargestTimestamp;
 use klamm_model::{LeaderEpoch, Offset, Timestamp};
 use klamm_record::checksum;
@@ -201,7 +201,7 @@ impl LogCheckpoint {
             Ok(Some(bytes)) => bytes,
             Ok(None) => return Ok(LoadedCheckpoint::Missing),
             Err(error) if is_unreadable(&error) => {
-                return Ok(LoadedCheckpoint::Damaged(error.to_string()))
+                return Ok(LoadedCheckpoint::Damaged(error.to_string()));
             }
             Err(error) => return Err(error),
         };

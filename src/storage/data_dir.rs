@@ -37,7 +37,7 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 use super::fs::{
-    create_dir_durably, read_if_there, replace_file, FileSystem, Lock, TEMPORARY_SUFFIX,
+    FileSystem, Lock, TEMPORARY_SUFFIX, create_dir_durably, read_if_there, replace_file,
 };
 use super::journal::{Journal, JournaledFs};
 use super::log::Shutdown;
@@ -46,8 +46,8 @@ use super::meta::{MetaError, MetaStore};
 use klamm_model::{Incarnation, PartitionId};
 
 pub use checked::CheckedFile;
-pub(crate) use error::storage;
 pub use error::DataDirError;
+pub(crate) use error::storage;
 pub use identity::Identity;
 pub(crate) use layout::Layout;
 pub use registration::Registration;

@@ -12,7 +12,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::fs::{parent_of, read_if_there, FileSystem};
+use super::fs::{FileSystem, parent_of, read_if_there};
 use super::journal::incomplete_flag;
 use super::quarantine::Quarantine;
 

@@ -20,7 +20,7 @@
 
 use std::fs::{self, File};
 use std::io;
-use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -31,7 +31,7 @@ use klamm_platform::platform;
 
 use super::fs::drop_cache;
 use error::open_error;
-use flush_counter::{FlushCounter, LoadedCounter, FILE_NAME};
+use flush_counter::{FILE_NAME, FlushCounter, LoadedCounter};
 
 pub use error::MetaError;
 
@@ -280,10 +280,10 @@ fn open_flushes(dir: &Path, db: &sled::Db) -> Result<Flushes, MetaError> {
         }
         LoadedCounter::Missing if held == 0 => FlushCounter::create(&path).map_err(io_error)?,
         LoadedCounter::Missing => {
-            return Err(corrupt(format!("its file {FILE_NAME:?} is missing")))
+            return Err(corrupt(format!("its file {FILE_NAME:?} is missing")));
         }
         LoadedCounter::Damaged => {
-            return Err(corrupt(format!("its file {FILE_NAME:?} is damaged")))
+            return Err(corrupt(format!("its file {FILE_NAME:?} is damaged")));
         }
     };
     Ok(Flushes {

@@ -12,11 +12,11 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::{LazyLock, RwLock};
 
-use prometheus::{register_int_counter, IntCounter};
+use prometheus::{IntCounter, register_int_counter};
 
-use crate::fs::{parent_of, FileSystem};
+use crate::fs::{FileSystem, parent_of};
 use crate::log::copy_readable;
-use klamm_model::{plural, Offset, Timestamp};
+use klamm_model::{Offset, Timestamp, plural};
 
 const CUTS_DIR: &str = "quarantine/cuts";
 /// How long a cut is kept. Most are harmless: every power loss and many failovers leave one.

@@ -16,14 +16,14 @@ mod journaling;
 
 use std::collections::VecDeque;
 use std::io;
-use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, LazyLock, Mutex};
 use std::thread::{self, JoinHandle, Thread};
 use std::time::Instant;
 
-use prometheus::{register_histogram, Histogram};
+use prometheus::{Histogram, register_histogram};
 
 use super::checkpoint::CheckpointJob;
 use super::fs::is_failed_sync;
@@ -295,10 +295,10 @@ impl Shared {
 #[cfg(test)]
 mod tests {
     use std::path::PathBuf;
-    use std::sync::mpsc::{channel, Sender};
+    use std::sync::mpsc::{Sender, channel};
 
     use super::*;
-    use crate::fs::{create_dir_durably, FaultyFs};
+    use crate::fs::{FaultyFs, create_dir_durably};
     use crate::lease::Lease;
     use crate::log::{Log, LogConfig, Shutdown};
     use crate::log_marker::LogLocation;

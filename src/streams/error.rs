@@ -13,7 +13,9 @@ pub enum Error {
     #[error("{0}")]
     Invalid(String),
     /// An input record can't be processed, and there is no [topic for dead letters](crate::Config::dead_letters).
-    #[error("can't process offset {offset} of {topic}-{partition}: {reason} (Config::dead_letters sets such records aside)")]
+    #[error(
+        "can't process offset {offset} of {topic}-{partition}: {reason} (Config::dead_letters sets such records aside)"
+    )]
     Malformed {
         /// The record's topic.
         topic: String,

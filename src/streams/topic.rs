@@ -5,8 +5,8 @@ use std::sync::Arc;
 use klamm_model::Timestamp;
 use klamm_record::RecordView;
 
-use crate::format::{Format, FormatError};
 use crate::Record;
+use crate::format::{Format, FormatError};
 
 type EventTime<V> = Arc<dyn Fn(&V) -> Timestamp + Send + Sync>;
 

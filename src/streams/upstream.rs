@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 
-use klamm_model::{lock, Offset, Timestamp};
+use klamm_model::{Offset, Timestamp, lock};
 
 /// Tells instances how far the application that writes [one of their inputs](crate::Config::upstream) has come. Its backlogs
 /// and outages then make no record late. Clones share their state.

@@ -11,10 +11,10 @@ use klamm::protocol::describe_configs::{self, DescribeConfigsResource, RESOURCE_
 use klamm::protocol::incremental_alter_configs::{
     self, AlterConfigOp, AlterConfigsResource, AlterableConfig,
 };
-use klamm::protocol::{api_versions, create_topics, describe_cluster, metadata, ApiKey};
+use klamm::protocol::{ApiKey, api_versions, create_topics, describe_cluster, metadata};
 use klamm_harness::requests::create_request;
-use klamm_harness::wire::{greeting, Wire};
-use klamm_harness::{eventually, Setup, ENCODINGS};
+use klamm_harness::wire::{Wire, greeting};
+use klamm_harness::{ENCODINGS, Setup, eventually};
 use rustix::process::Signal;
 
 fn alter(

@@ -6,14 +6,14 @@
 use klamm::model::{ErrorCode, LeaderEpoch};
 use klamm::protocol::{create_topics, describe_cluster, produce};
 use klamm_harness::batches::batch;
-use klamm_harness::history::{check, Copies};
+use klamm_harness::history::{Copies, check};
 use klamm_harness::http::{get, http_address};
 use klamm_harness::requests::{
-    create_request, only_result, produce_request, ACKS_ALL, VITAL_SERVICE,
+    ACKS_ALL, VITAL_SERVICE, create_request, only_result, produce_request,
 };
 use klamm_harness::rng::Rng;
 use klamm_harness::wire::Wire;
-use klamm_harness::{eventually, Broker, Setup};
+use klamm_harness::{Broker, Setup, eventually};
 use rustix::process::Signal;
 
 use crate::client_load::ClientLoad;

@@ -2,12 +2,12 @@
 //! once and in order.
 
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::thread::JoinHandle;
 
 use klamm::client::{BatchOutcome, Client, ProducerConfig, ProducerRecord};
-use klamm_harness::history::{check, Copies, Outcome, Sent};
+use klamm_harness::history::{Copies, Outcome, Sent, check};
 use klamm_harness::wire::Wire;
 
 use crate::load::Progress;

@@ -2,10 +2,10 @@
 
 use klamm::model::ErrorCode;
 use klamm::protocol::list_config_resources::RESOURCE_CLIENT_METRICS;
-use klamm::protocol::{get_telemetry_subscriptions, push_telemetry, Opaque};
+use klamm::protocol::{Opaque, get_telemetry_subscriptions, push_telemetry};
+use klamm_harness::Setup;
 use klamm_harness::http::{get, http_address};
 use klamm_harness::wire::Wire;
-use klamm_harness::Setup;
 
 use crate::configs::alter;
 

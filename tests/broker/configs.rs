@@ -14,8 +14,8 @@ use klamm::protocol::list_config_resources::{
     RESOURCE_BROKER_LOGGER, RESOURCE_CLIENT_METRICS, RESOURCE_GROUP,
 };
 use klamm::protocol::{describe_configs, incremental_alter_configs};
-use klamm_harness::wire::Wire;
 use klamm_harness::Setup;
+use klamm_harness::wire::Wire;
 
 use crate::kafka_apis::ask;
 

@@ -3,9 +3,9 @@
 //! `KLAMM_ROUNDS` sets the number of kills (5 by default), and `KLAMM_SEED` repeats the moments of a run.
 
 use klamm::model::ErrorCode;
-use klamm_harness::history::{check, Copies};
+use klamm_harness::history::{Copies, check};
 use klamm_harness::rng::Rng;
-use klamm_harness::{env_number, Broker, Setup};
+use klamm_harness::{Broker, Setup, env_number};
 
 use crate::client_load::ClientLoad;
 use crate::load::{Load, Plan};

@@ -4,7 +4,7 @@
 use klamm::model::ErrorCode;
 use klamm_harness::batches::batch;
 use klamm_harness::requests::ACKS_ALL;
-use klamm_harness::{eventually, Setup};
+use klamm_harness::{Setup, eventually};
 
 /// More than making a topic with a partition needs.
 const SPARE_MAX: u64 = 8;

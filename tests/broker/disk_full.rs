@@ -8,7 +8,7 @@ use klamm_harness::requests::ACKS_ALL;
 use klamm_harness::rng::noise;
 use klamm_harness::small_disks::SmallDisk;
 use klamm_harness::wire::Wire;
-use klamm_harness::{eventually, Broker, Setup};
+use klamm_harness::{Broker, Setup, eventually};
 
 const DISK_BYTES: usize = 24 * 1024 * 1024;
 const VALUE_BYTES: usize = 300_000;

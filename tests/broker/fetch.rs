@@ -5,10 +5,10 @@ use klamm::protocol::delete_records::{self, DeleteRecordsPartition, DeleteRecord
 use klamm::protocol::fetch as api;
 use klamm::protocol::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP, MAX_TIMESTAMP};
 use klamm_harness::batches::{batch, records, split, timed};
-use klamm_harness::requests::{fetch_request, only_partition, ACKS_ALL};
+use klamm_harness::requests::{ACKS_ALL, fetch_request, only_partition};
 use klamm_harness::rng::noise;
 use klamm_harness::wire::Wire;
-use klamm_harness::{Setup, ENCODINGS, WAIT_MAX};
+use klamm_harness::{ENCODINGS, Setup, WAIT_MAX};
 
 /// Longer than a test may take: whoever is answered was woken.
 const LONG_POLL_MS: i32 = WAIT_MAX.as_millis() as i32;

@@ -16,7 +16,7 @@ use klamm::protocol::{
     sync_group,
 };
 use klamm_harness::wire::Wire;
-use klamm_harness::{eventually, Broker, Setup, ENCODINGS};
+use klamm_harness::{Broker, ENCODINGS, Setup, eventually};
 
 use crate::kafka_apis::ask;
 

@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use klamm::model::ErrorCode;
 use klamm::protocol::codec::decode_response;
-use klamm::protocol::{api_versions, describe_cluster, metadata, ApiKey, Request};
-use klamm_harness::wire::{frame, frame_of_version, framed, greeting, Event, Wire};
+use klamm::protocol::{ApiKey, Request, api_versions, describe_cluster, metadata};
+use klamm_harness::wire::{Event, Wire, frame, frame_of_version, framed, greeting};
 use klamm_harness::{Broker, Setup};
 
 /// The limit on a broker's memory in these tests.

@@ -9,11 +9,11 @@ use klamm::model::ErrorCode;
 use klamm::protocol::{api_versions, describe_cluster, fetch, metadata, produce};
 use klamm::record::Codec;
 use klamm_harness::batches::{batch, zeros};
-use klamm_harness::requests::{fetch_request, only_partition, produce_request, ACKS_ALL};
+use klamm_harness::requests::{ACKS_ALL, fetch_request, only_partition, produce_request};
 use klamm_harness::rng::noise;
-use klamm_harness::wire::{frame, greeting, Wire};
-use klamm_harness::{eventually, Broker, Setup};
-use rustix::process::{getrlimit, setrlimit, Resource};
+use klamm_harness::wire::{Wire, frame, greeting};
+use klamm_harness::{Broker, Setup, eventually};
+use rustix::process::{Resource, getrlimit, setrlimit};
 
 use crate::hostile_frames::Bystander;
 

@@ -4,17 +4,17 @@ use bytes::Bytes;
 use klamm::model::{ErrorCode, LeaderEpoch, Offset, Timestamp, TopicId};
 use klamm::protocol::describe_configs::{DescribeConfigsResource, RESOURCE_BROKER};
 use klamm::protocol::list_offsets::{ListOffsetsPartition, ListOffsetsTopic};
-use klamm::protocol::{describe_configs, fetch, list_offsets, metadata, produce, Records};
+use klamm::protocol::{Records, describe_configs, fetch, list_offsets, metadata, produce};
 use klamm::record::{BatchHeader, Codec};
 use klamm_harness::batches::{
-    batch, split, timed, with_bytes_at, zeros, ATTRIBUTES_AT, BATCH_LENGTH_AT,
-    LAST_OFFSET_DELTA_AT, RECORD_COUNT_AT,
+    ATTRIBUTES_AT, BATCH_LENGTH_AT, LAST_OFFSET_DELTA_AT, RECORD_COUNT_AT, batch, split, timed,
+    with_bytes_at, zeros,
 };
-use klamm_harness::requests::{fetch_request, only_partition, produce_request, ACKS_ALL};
+use klamm_harness::requests::{ACKS_ALL, fetch_request, only_partition, produce_request};
 use klamm_harness::rng::noise;
-use klamm_harness::{Setup, ENCODINGS};
+use klamm_harness::{ENCODINGS, Setup};
 
-use crate::hostile_frames::{Bystander, ALLOCATED_BYTES_MAX};
+use crate::hostile_frames::{ALLOCATED_BYTES_MAX, Bystander};
 
 const CONTROL: i16 = 1 << 5;
 const TRANSACTIONAL: i16 = 1 << 4;

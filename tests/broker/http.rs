@@ -18,7 +18,7 @@ use klamm_harness::node::free_address;
 use klamm_harness::process::Process;
 use klamm_harness::requests::ACKS_ALL;
 use klamm_harness::wire::Wire;
-use klamm_harness::{eventually, Setup};
+use klamm_harness::{Setup, eventually};
 
 /// The value of a metric, with its labels as they stand there.
 fn value(metrics: &str, series: &str) -> Option<f64> {
@@ -115,11 +115,13 @@ fn a_broker_is_not_ready_while_it_recovers_a_log() {
     let mut logs = std::fs::read_dir(setup.data_dir().join("logs")).unwrap();
     let checkpoint = logs.next().unwrap().unwrap().path().join("checkpoint");
     let _ = std::fs::remove_file(&checkpoint);
-    assert!(Command::new("mkfifo")
-        .arg(&checkpoint)
-        .status()
-        .unwrap()
-        .success());
+    assert!(
+        Command::new("mkfifo")
+            .arg(&checkpoint)
+            .status()
+            .unwrap()
+            .success()
+    );
 
     let broker = Process::start(setup.command(), false);
     let address = http_address(&broker);

@@ -7,10 +7,10 @@ use klamm::protocol::init_producer_id::{Api, Request};
 use klamm::protocol::produce;
 use klamm::record::{Codec, ProducerStamp};
 use klamm_harness::batches::{compressed, stamped};
-use klamm_harness::requests::{only_result, produce_request, ACKS_ALL};
+use klamm_harness::requests::{ACKS_ALL, only_result, produce_request};
 use klamm_harness::rng::noise;
-use klamm_harness::wire::{frame, Wire};
-use klamm_harness::{Setup, ENCODINGS};
+use klamm_harness::wire::{Wire, frame};
+use klamm_harness::{ENCODINGS, Setup};
 
 fn producer_id(wire: &mut Wire) -> i64 {
     let response = wire.call::<Api>(&Request {

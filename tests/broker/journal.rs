@@ -3,9 +3,9 @@
 use std::fs;
 
 use klamm::model::ErrorCode;
+use klamm_harness::Setup;
 use klamm_harness::batches::batch;
 use klamm_harness::requests::ACKS_ALL;
-use klamm_harness::Setup;
 
 const TOPIC: &str = "orders";
 const PARTITIONS: i32 = 5;

@@ -3,11 +3,11 @@
 
 use std::io::Write;
 
-use klamm::protocol::{api_versions, describe_cluster, fetch, metadata, ApiKey};
+use klamm::protocol::{ApiKey, api_versions, describe_cluster, fetch, metadata};
+use klamm_harness::Setup;
 use klamm_harness::requests::fetch_request;
 use klamm_harness::rng::noise;
-use klamm_harness::wire::{framed, kafka_frame, Event};
-use klamm_harness::Setup;
+use klamm_harness::wire::{Event, framed, kafka_frame};
 
 use crate::hostile_frames::Bystander;
 use crate::hostile_load::{pour, trickle};

@@ -2,11 +2,11 @@
 
 use bytes::Bytes;
 use klamm::model::ErrorCode;
-use klamm::protocol::{api_versions, fetch, metadata, produce, ApiKey};
-use klamm_harness::batches::batch;
-use klamm_harness::requests::{fetch_request, only_partition, produce_request, ACKS_ALL};
-use klamm_harness::wire::{framed, kafka_frame, kafka_response, Event, Wire};
+use klamm::protocol::{ApiKey, api_versions, fetch, metadata, produce};
 use klamm_harness::Setup;
+use klamm_harness::batches::batch;
+use klamm_harness::requests::{ACKS_ALL, fetch_request, only_partition, produce_request};
+use klamm_harness::wire::{Event, Wire, framed, kafka_frame, kafka_response};
 
 fn heard(wire: &mut Wire) -> Bytes {
     match wire.next_event().unwrap() {

@@ -4,10 +4,10 @@ use klamm::model::ErrorCode;
 use klamm::protocol::{describe_cluster, fetch, produce};
 use klamm_harness::batches::{batch, records};
 use klamm_harness::http::{http_address, request_with};
-use klamm_harness::requests::{fetch_request, only_partition, produce_request, ACKS_ALL};
+use klamm_harness::requests::{ACKS_ALL, fetch_request, only_partition, produce_request};
 use klamm_harness::rng::noise;
 use klamm_harness::wire::Wire;
-use klamm_harness::{Setup, ENCODINGS, WAIT_MAX};
+use klamm_harness::{ENCODINGS, Setup, WAIT_MAX};
 use rustix::process::Signal;
 
 use crate::hostile_frames::Bystander;

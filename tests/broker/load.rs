@@ -12,11 +12,11 @@ use std::thread::JoinHandle;
 
 use klamm::model::ErrorCode;
 use klamm::protocol::produce;
+use klamm_harness::WAIT_MAX;
 use klamm_harness::batches::batch;
 use klamm_harness::history::{Outcome, Sent};
-use klamm_harness::requests::{only_result, produce_request, ACKS_ALL};
+use klamm_harness::requests::{ACKS_ALL, only_result, produce_request};
 use klamm_harness::wire::Wire;
-use klamm_harness::WAIT_MAX;
 
 /// Records of one batch.
 const BATCH_RECORDS: usize = 3;

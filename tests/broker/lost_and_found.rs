@@ -4,10 +4,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use klamm::model::ErrorCode;
+use klamm_harness::Setup;
 use klamm_harness::batches::batch;
 use klamm_harness::http::{get, http_address};
 use klamm_harness::requests::ACKS_ALL;
-use klamm_harness::Setup;
 
 /// The directories of all logs, by partition.
 fn log_dirs(setup: &Setup) -> Vec<PathBuf> {

@@ -1,9 +1,9 @@
 //! Listeners with names of the user's choice.
 
 use klamm::protocol::{describe_configs, metadata};
+use klamm_harness::Setup;
 use klamm_harness::node::free_address;
 use klamm_harness::wire::Wire;
-use klamm_harness::Setup;
 
 #[test]
 fn each_listener_has_its_own_address_and_security() {

@@ -4,9 +4,9 @@ use klamm::model::{ErrorCode, LeaderEpoch, Offset, Timestamp};
 use klamm::protocol::produce as api;
 use klamm::record::{BatchBuilder, BatchHeader, Codec, ProducerStamp};
 use klamm_harness::batches::{batch, compressed, records, split, timed};
-use klamm_harness::requests::{produce_request, ACKS_ALL};
+use klamm_harness::requests::{ACKS_ALL, produce_request};
 use klamm_harness::rng::noise;
-use klamm_harness::{Setup, ENCODINGS};
+use klamm_harness::{ENCODINGS, Setup};
 
 /// Base offset and leader epoch are stamped by the leader, the rest is the producer's.
 fn as_stamped(sent: &[u8], base_offset: i64, leader_epoch: LeaderEpoch) -> Vec<u8> {

@@ -1,24 +1,24 @@
 //! What Fetch, ListOffsets and DescribeProducers say about open, aborted and committed transactions.
 
+use Isolation::{ReadCommitted, ReadUncommitted};
 use klamm::model::{BrokerId, ErrorCode, Isolation, Offset, Outcome, Timestamp};
 use klamm::protocol::delete_records::{self, DeleteRecordsPartition, DeleteRecordsTopic};
 use klamm::protocol::describe_producers::{self, PartitionResponse, TopicRequest};
 use klamm::protocol::fetch::{self, PartitionData};
 use klamm::protocol::find_coordinator::{self, KEY_TRANSACTION};
 use klamm::protocol::list_offsets::{
-    self, ListOffsetsPartition, ListOffsetsTopic, LATEST_TIMESTAMP, MAX_TIMESTAMP,
+    self, LATEST_TIMESTAMP, ListOffsetsPartition, ListOffsetsTopic, MAX_TIMESTAMP,
 };
 use klamm::protocol::{describe_cluster, end_txn, init_producer_id, produce};
 use klamm::record::{BatchBuilder, Codec, ProducerStamp};
 use klamm_harness::batches::{split, timed};
-use klamm_harness::cluster::{rack, Cluster, RACK_AWARE};
+use klamm_harness::cluster::{Cluster, RACK_AWARE, rack};
 use klamm_harness::http::{get, http_address};
 use klamm_harness::requests::{
-    fetch_request, only_partition, only_result, produce_request, ACKS_ALL,
+    ACKS_ALL, fetch_request, only_partition, only_result, produce_request,
 };
 use klamm_harness::wire::Wire;
-use klamm_harness::{eventually, Setup, ENCODINGS, WAIT_MAX};
-use Isolation::{ReadCommitted, ReadUncommitted};
+use klamm_harness::{ENCODINGS, Setup, WAIT_MAX, eventually};
 
 const TOPIC: &str = "orders";
 /// Old timestamps neither end a segment nor expire it.

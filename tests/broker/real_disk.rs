@@ -3,12 +3,12 @@
 use klamm::model::ErrorCode;
 use klamm::protocol::produce::{self, PartitionProduceData};
 use klamm_harness::batches::batch;
-use klamm_harness::history::{check, Copies};
+use klamm_harness::history::{Copies, check};
 use klamm_harness::http::{get, http_address};
-use klamm_harness::requests::{produce_request, ACKS_ALL};
-use klamm_harness::rng::{noise, Rng};
+use klamm_harness::requests::{ACKS_ALL, produce_request};
+use klamm_harness::rng::{Rng, noise};
 use klamm_harness::small_disks::Ext4Disk;
-use klamm_harness::{env_number, eventually, Broker, Setup};
+use klamm_harness::{Broker, Setup, env_number, eventually};
 
 use crate::load::{Load, Plan};
 
@@ -144,10 +144,12 @@ fn the_first_records_of_many_partitions_survive_a_power_loss() {
         });
     }
     let response = wire.call::<produce::Api>(&request);
-    assert!(response.responses[0]
-        .partition_responses
-        .iter()
-        .all(|it| it.error_code.is_ok()));
+    assert!(
+        response.responses[0]
+            .partition_responses
+            .iter()
+            .all(|it| it.error_code.is_ok())
+    );
 
     let broker = restart_after_power_loss(broker, &mut disk, &setup);
     let mut wire = broker.connect();

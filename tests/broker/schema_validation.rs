@@ -6,7 +6,7 @@ use klamm::protocol::produce::{self, PartitionProduceResponse};
 use klamm::record::{Codec, ProducerStamp};
 use klamm_harness::batches::{batch, compressed};
 use klamm_harness::http::{get, http_address, register_schema};
-use klamm_harness::requests::{only_result, produce_request, ACKS_ALL};
+use klamm_harness::requests::{ACKS_ALL, only_result, produce_request};
 use klamm_harness::{Broker, Setup};
 
 const VALUES: &str = "confluent.value.schema.validation";

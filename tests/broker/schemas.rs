@@ -8,8 +8,8 @@ use klamm::model::{ErrorCode, Offset};
 use klamm_harness::batches::batch;
 use klamm_harness::http::{http_address, register_schema, request};
 use klamm_harness::requests::ACKS_ALL;
-use klamm_harness::{eventually, Broker, Setup, WAIT_MAX};
-use serde_json::{json, Value};
+use klamm_harness::{Broker, Setup, WAIT_MAX, eventually};
+use serde_json::{Value, json};
 
 struct Registry {
     broker: Broker,
@@ -214,9 +214,10 @@ async fn a_topic_that_is_replaced_while_the_replay_is_down_is_not_confused_with_
     let client = Client::connect(address.as_str()).await.unwrap();
     let id = client.admin().describe_topic("_schemas").await.unwrap().id;
 
-    assert!(wire
-        .inject("service", "schema_replay", "stall", 2000)
-        .is_ok());
+    assert!(
+        wire.inject("service", "schema_replay", "stall", 2000)
+            .is_ok()
+    );
     client
         .admin()
         .delete_internal_topic("_schemas", id)

@@ -12,9 +12,9 @@ use klamm::record::{BatchBuilder, Codec, ProducerStamp};
 use klamm_harness::batches::{batch, records, stamped, timed};
 use klamm_harness::http::{get, http_address};
 use klamm_harness::log_files::log_dirs;
-use klamm_harness::requests::{fetch_request, only_partition, produce_request, ACKS_ALL};
+use klamm_harness::requests::{ACKS_ALL, fetch_request, only_partition, produce_request};
 use klamm_harness::wire::Wire;
-use klamm_harness::{eventually, Broker, Setup, WAIT_MAX};
+use klamm_harness::{Broker, Setup, WAIT_MAX, eventually};
 
 fn sleepy() -> Setup {
     Setup::new().with("log.sleep_after_ms", 10)

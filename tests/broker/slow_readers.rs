@@ -13,13 +13,13 @@ use klamm::record::{BatchBuilder, Codec, ProducerStamp};
 use klamm_harness::batches::{batch, records};
 use klamm_harness::http::{get, http_address, register_schema};
 use klamm_harness::log_files::log_dirs;
-use klamm_harness::requests::{fetch_request, only_partition, ACKS_ALL};
+use klamm_harness::requests::{ACKS_ALL, fetch_request, only_partition};
 use klamm_harness::rng::noise;
 use klamm_harness::security::Certificates;
-use klamm_harness::wire::{kafka_frame, kafka_response, Wire};
-use klamm_harness::{eventually, Broker, Setup, ENCODINGS, WAIT_MAX};
+use klamm_harness::wire::{Wire, kafka_frame, kafka_response};
+use klamm_harness::{Broker, ENCODINGS, Setup, WAIT_MAX, eventually};
 use klamm_transport::rustls::crypto::aws_lc_rs::default_provider;
-use klamm_transport::rustls::pki_types::{pem::PemObject, CertificateDer};
+use klamm_transport::rustls::pki_types::{CertificateDer, pem::PemObject};
 use klamm_transport::rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 
 use crate::hostile_load::possible;

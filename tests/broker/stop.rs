@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use klamm::model::ErrorCode;
 use klamm::protocol::{fetch, join_group, produce};
 use klamm_harness::batches::batch;
-use klamm_harness::requests::{fetch_request, only_partition, produce_request, ACKS_ALL};
+use klamm_harness::requests::{ACKS_ALL, fetch_request, only_partition, produce_request};
 use klamm_harness::rng::noise;
 use klamm_harness::wire::{Event, Wire};
 use klamm_harness::{Broker, Setup, WAIT_MAX};

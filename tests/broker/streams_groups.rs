@@ -8,7 +8,7 @@ use klamm::protocol::offset_commit::OffsetCommitRequestTopic;
 use klamm::protocol::streams_group_heartbeat::*;
 use klamm::protocol::{delete_groups, find_coordinator, offset_commit, streams_group_describe};
 use klamm_harness::wire::Wire;
-use klamm_harness::{eventually, Broker, Setup};
+use klamm_harness::{Broker, Setup, eventually};
 
 use crate::configs::alter;
 use crate::kafka_apis::ask;
@@ -260,11 +260,13 @@ fn a_shutdown_and_a_topology_last_until_all_members_have_left() {
             ..leave(&a)
         },
     );
-    assert!(status(
-        &beat(&mut wire, &after(&b)),
-        StatusCode::ShutdownApplication
-    )
-    .is_some());
+    assert!(
+        status(
+            &beat(&mut wire, &after(&b)),
+            StatusCode::ShutdownApplication
+        )
+        .is_some()
+    );
     let changed = join(GROUP, "c", vec![reading(&["new"])]);
     assert_eq!(
         wire.call::<Api>(&changed).error_code,

@@ -11,7 +11,7 @@ use klamm::protocol::{
     txn_offset_commit,
 };
 use klamm_harness::wire::Wire;
-use klamm_harness::{eventually, Broker, Setup};
+use klamm_harness::{Broker, Setup, eventually};
 
 use crate::kafka_apis::ask;
 

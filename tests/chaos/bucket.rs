@@ -13,7 +13,7 @@ use klamm::protocol::describe_remote::RemotePartition;
 use klamm_harness::binary::klamm;
 use klamm_harness::mixed_writers::TOPIC;
 use klamm_harness::rng::Rng;
-use klamm_harness::{eventually_async, log_files, Cluster, NODES, WAIT_MAX};
+use klamm_harness::{Cluster, NODES, WAIT_MAX, eventually_async, log_files};
 use tempfile::NamedTempFile;
 use tokio::task::block_in_place;
 use tokio::time::sleep;

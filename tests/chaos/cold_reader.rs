@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use klamm::client::{ConsumerConfig, StartAt};
 use klamm::model::{ErrorCode, Offset};
+use klamm_harness::Cluster;
 use klamm_harness::mixed_writers::TOPIC;
 use klamm_harness::rng::Rng;
-use klamm_harness::Cluster;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 

@@ -4,13 +4,13 @@
 use std::fs::{self, File};
 use std::io::Write;
 use std::process::{Child, Stdio};
-use std::sync::mpsc::{channel, RecvTimeoutError, Sender};
+use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use klamm_harness::connect::STRING_CONVERTER;
 use klamm_harness::rng::Rng;
-use klamm_harness::{env_number, eventually, Connect};
+use klamm_harness::{Connect, env_number, eventually};
 use serde_json::json;
 use tempfile::TempDir;
 

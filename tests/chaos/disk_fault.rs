@@ -7,15 +7,15 @@ use std::time::{Duration, Instant};
 
 use klamm::model::BrokerId;
 use klamm_harness::binary::klamm;
-use klamm_harness::damage::{files_below, Backup, Damage};
+use klamm_harness::damage::{Backup, Damage, files_below};
 use klamm_harness::rng::Rng;
-use klamm_harness::{Cluster, Node, NODES};
-use rustix::process::{waitid, Pid, WaitId, WaitIdOptions};
+use klamm_harness::{Cluster, NODES, Node};
+use rustix::process::{Pid, WaitId, WaitIdOptions, waitid};
 use serde_json::Value;
 use tokio::task::block_in_place;
 use tokio::time::sleep;
 
-use crate::fault::{Fault, Target, Testbed, DURATION_MAX};
+use crate::fault::{DURATION_MAX, Fault, Target, Testbed};
 use crate::power_loss;
 
 /// Late in a long run, an empty node copies hundreds of megabytes.

@@ -317,7 +317,7 @@ impl<'a> GroupHistory<'a> {
                     partition,
                     next,
                     received: offset,
-                })
+                });
             }
         }
         Ok(())

@@ -9,7 +9,7 @@ use klamm_harness::rng::Rng;
 use tokio::task::{block_in_place, spawn_blocking};
 use tokio::time::sleep;
 
-use crate::fault::{Fault, Testbed, DURATION_MAX};
+use crate::fault::{DURATION_MAX, Fault, Testbed};
 
 pub const GUEST: BrokerId = BrokerId(4);
 /// Late in a long run, hundreds of megabytes move through the proxies.

@@ -7,7 +7,7 @@ use std::io::{self, Write};
 use std::path::Path;
 use std::str::FromStr;
 
-use rustix::time::{clock_gettime, ClockId};
+use rustix::time::{ClockId, clock_gettime};
 
 /// Nanoseconds of the monotonic clock, which all processes of a machine share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -59,12 +59,12 @@ use std::time::{Duration, Instant};
 use klamm::client::Client;
 use klamm::model::PartitionId;
 use klamm::protocol::list_offsets::LATEST_TIMESTAMP;
-use klamm_harness::history::{check, Copies, Sent};
+use klamm_harness::history::{Copies, Sent, check};
 use klamm_harness::mixed_writers::{MixedWriters, ONE_REQUEST, PARTITIONS, TOPIC};
 use klamm_harness::network::Network;
 use klamm_harness::raw_producer::STATE_PARTITIONS;
 use klamm_harness::rng::Rng;
-use klamm_harness::{env_number, Cluster, Connect, EAGER_BALANCER, NODES, WAIT_MAX};
+use klamm_harness::{Cluster, Connect, EAGER_BALANCER, NODES, WAIT_MAX, env_number};
 use tokio::task::block_in_place;
 use tokio::time::sleep;
 

@@ -2,13 +2,13 @@
 
 mod history;
 
-use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::time::{Duration, Instant};
 
 use klamm::client::{AcknowledgeType, Client, ConfigScope, QueueConsumer, QueueRecord};
 use klamm::model::queue::DEAD_LETTER_TOPIC_CONFIG;
-use klamm::model::{Offset, Timestamp, SHARE_STATE_TOPIC};
+use klamm::model::{Offset, SHARE_STATE_TOPIC, Timestamp};
 use klamm::protocol::incremental_alter_configs::AlterConfigOp;
 use klamm_harness::mixed_writers::TOPIC;
 use klamm_harness::{Cluster, WAIT_MAX};

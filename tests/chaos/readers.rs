@@ -1,14 +1,14 @@
 //! Readers that run during the whole test. A record that one of them has read must not vanish or change, even if the
 //! leader does.
 
-use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::time::Duration;
 
 use klamm::client::{ConsumerConfig, StartAt};
 use klamm::model::Offset;
-use klamm_harness::mixed_writers::PARTITIONS;
 use klamm_harness::Cluster;
+use klamm_harness::mixed_writers::PARTITIONS;
 use tokio::task::JoinHandle;
 
 /// The longest poll, so that a reader notices when it must stop.

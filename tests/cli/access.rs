@@ -7,7 +7,7 @@ use klamm::protocol::create_topics;
 use klamm_harness::wire::Wire;
 use serde_json::json;
 
-use super::{data_dir, failure, setup, stderr, Broker};
+use super::{Broker, data_dir, failure, setup, stderr};
 
 fn secured(data: &Path, authorization: &str) -> Broker {
     let process = setup(data, "127.0.0.1:0")
@@ -235,9 +235,11 @@ fn without_authorization_no_user_is_created_with_rights() {
         &["acl", "list"],
         &["acl", "suggest"],
     ] {
-        assert!(broker
-            .failure(command)
-            .contains("security.authorization is \"off\""));
+        assert!(
+            broker
+                .failure(command)
+                .contains("security.authorization is \"off\"")
+        );
     }
     assert_eq!(broker.json(&words("user list --output json")), json!([]));
     assert!(text(&broker, "acl explain --user a alter cluster").starts_with("allowed"));

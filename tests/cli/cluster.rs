@@ -1,6 +1,6 @@
 //! `klamm cluster` and `klamm actors`.
 
-use super::{data_dir, Broker};
+use super::{Broker, data_dir};
 
 #[test]
 fn the_cluster_and_its_actors_can_be_seen() {

@@ -2,7 +2,7 @@
 
 use klamm::config::Config;
 use klamm_harness::binary::klamm;
-use klamm_harness::{eventually, Node};
+use klamm_harness::{Node, eventually};
 
 /// Whether the command succeeds, and what it prints to stdout and stderr.
 fn run(arguments: &[&str], environment: &[(&str, &str)]) -> (bool, String) {

@@ -10,7 +10,7 @@ use klamm_harness::process::signal;
 use rustix::process::Signal;
 use serde_json::Value;
 
-use super::{data_dir, stderr, Broker};
+use super::{Broker, data_dir, stderr};
 
 #[test]
 fn a_consumer_starts_and_ends_at_the_given_places() {

@@ -6,7 +6,7 @@ use klamm_harness::binary::klamm;
 use klamm_harness::http::http_address;
 use klamm_harness::{Node, Setup};
 
-use super::{data_dir, failure, setup, stderr, Broker};
+use super::{Broker, data_dir, failure, setup, stderr};
 
 #[test]
 fn a_failure_gives_its_reason_in_one_line_and_misuse_exits_with_2() {
@@ -119,10 +119,12 @@ fn a_data_directory_that_is_a_list_or_for_a_shell_is_refused_unless_it_exists() 
     assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0);
     fs::create_dir_all(&list).unwrap();
     let broker = Broker::start(list.as_ref());
-    assert!(broker
-        .process
-        .log()
-        .contains("is used as a single directory"));
+    assert!(
+        broker
+            .process
+            .log()
+            .contains("is used as a single directory")
+    );
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use klamm_harness::process::Process;
 use serde_json::Value;
 
-use super::{data_dir, on_terminal, setup, stderr, Broker};
+use super::{Broker, data_dir, on_terminal, setup, stderr};
 
 const NAME: &str = "a\x1b[31m\nb\u{202e}c\u{9b}d";
 const ESCAPED: &str = r"a\u{1b}[31m\nb\u{202e}c\u{9b}d";

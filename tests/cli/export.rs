@@ -4,7 +4,7 @@ use std::fs;
 
 use klamm_harness::http::http_address;
 
-use super::{data_dir, failure, on_terminal, stderr, Broker};
+use super::{Broker, data_dir, failure, on_terminal, stderr};
 
 #[test]
 fn an_export_is_imported_with_all_its_parts() {
@@ -28,10 +28,12 @@ fn an_export_is_imported_with_all_its_parts() {
 
     let export = broker.output_of("consume from -o json");
     let windows = format!("\u{feff}{}\r\n", export.replace('\n', "\r\n"));
-    assert!(broker
-        .produce("to", windows.as_bytes(), &["--input", "json"])
-        .status
-        .success());
+    assert!(
+        broker
+            .produce("to", windows.as_bytes(), &["--input", "json"])
+            .status
+            .success()
+    );
     assert_eq!(broker.output_of("consume to -o json"), export);
 
     let refused = broker.produce("small", export.as_bytes(), &["--input", "json"]);

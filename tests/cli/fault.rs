@@ -2,7 +2,7 @@
 
 use klamm_harness::eventually;
 
-use super::{data_dir, Broker};
+use super::{Broker, data_dir};
 
 #[test]
 fn an_actor_that_is_made_to_panic_is_back() {

@@ -7,11 +7,11 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use klamm_harness::process::signal;
-use klamm_harness::{eventually, WAIT_MAX};
+use klamm_harness::{WAIT_MAX, eventually};
 use rustix::process::Signal;
 use serde_json::Value;
 
-use super::{data_dir, stderr, Broker};
+use super::{Broker, data_dir, stderr};
 
 #[test]
 fn groups_are_listed_described_reset_and_deleted() {

@@ -7,10 +7,10 @@ use std::process::Command;
 
 use klamm::config::Config;
 use klamm::model::BrokerId;
+use klamm_harness::Node;
 use klamm_harness::binary::klamm;
 use klamm_harness::node::free_address;
 use klamm_harness::process::Process;
-use klamm_harness::Node;
 
 /// A single node, and the address of its peer listener.
 fn first_node(settings: &[(&str, &str)]) -> (Node, String) {

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use klamm_harness::http::http_address;
 use klamm_harness::WAIT_MAX;
-use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
+use klamm_harness::http::http_address;
 use rdkafka::ClientConfig;
+use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
 
-use super::{data_dir, stderr, Broker};
+use super::{Broker, data_dir, stderr};
 
 #[test]
 fn records_and_tombstones_go_where_librdkafka_has_put_their_keys() {
@@ -92,10 +92,12 @@ fn binary_keys_and_values_are_shown_and_filtered_in_their_formats() {
     }
     let export = broker.run(&["consume", "t", "--key-format=long", &registry, "-o", "json"]);
     assert!(stderr(&export).contains("its length is 2, not 8"));
-    assert!(!broker
-        .produce("t", &export.stdout, &["-i", "json"])
-        .status
-        .success());
+    assert!(
+        !broker
+            .produce("t", &export.stdout, &["-i", "json"])
+            .status
+            .success()
+    );
     let warnings = stderr(&broker.run(&[
         "consume",
         "t",

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use klamm_harness::log_files::log_dirs;
 use serde_json::Value;
 
-use super::{data_dir, stderr, Broker};
+use super::{Broker, data_dir, stderr};
 
 /// The directory of the only partition.
 fn partition_dir(data_dir: &Path) -> PathBuf {
@@ -37,9 +37,11 @@ fn a_log_is_verified_offline_up_to_its_first_bad_byte() {
         .collect();
     assert_eq!(batches[1]["base_offset"], 1);
     let records = broker.stdout(&["log", "dump", "--records", "--output", "json", partition]);
-    assert!(String::from_utf8(records)
-        .unwrap()
-        .contains("\"value\":\"other\""));
+    assert!(
+        String::from_utf8(records)
+            .unwrap()
+            .contains("\"value\":\"other\"")
+    );
 
     let other = broker.failure(&["log", "verify", dir.path().to_str().unwrap()]);
     let reason = "has no .log files, so it isn't a partition's directory";

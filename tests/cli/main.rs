@@ -6,8 +6,8 @@ use std::io::Write;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
-use klamm_harness::binary::klamm;
 use klamm_harness::Setup;
+use klamm_harness::binary::klamm;
 use rustix::process::Signal;
 use serde_json::Value;
 use tempfile::TempDir;

@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 use klamm_harness::eventually;
 use serde_json::json;
 
-use super::{data_dir, on_terminal, Broker};
+use super::{Broker, data_dir, on_terminal};
 
 #[test]
 fn topics_are_listed_with_their_sizes_and_lose_records_only_on_request() {
@@ -27,9 +27,11 @@ fn topics_are_listed_with_their_sizes_and_lose_records_only_on_request() {
     let records = || broker.json(&["topic", "ls", "-o", "json"])[0]["records"].clone();
     assert!(broker.json(&["topic", "ls", "-o", "json"])[0]["size_bytes"].as_u64() > Some(60));
 
-    assert!(broker
-        .output_of("topic delete-records orders --before 2")
-        .contains("--execute"));
+    assert!(
+        broker
+            .output_of("topic delete-records orders --before 2")
+            .contains("--execute")
+    );
     broker.output_of("topic delete-records orders --before 1h --execute");
     let beyond = [
         "topic",
@@ -38,9 +40,11 @@ fn topics_are_listed_with_their_sizes_and_lose_records_only_on_request() {
         "--before=1700000000000",
         "--execute",
     ];
-    assert!(broker
-        .failure(&beyond)
-        .contains("partition 0 ends at offset 3"));
+    assert!(
+        broker
+            .failure(&beyond)
+            .contains("partition 0 ends at offset 3")
+    );
     assert_eq!(records(), 3);
     broker.output_of("topic delete-records orders --before 2 --execute");
     assert_eq!(
@@ -77,9 +81,11 @@ fn groups_are_listed_with_their_lags_and_a_last_marker_is_none() {
     broker.output_of("group reset done -t t --to-offset 2 --execute");
     let groups = broker.json(&["group", "ls", "-o", "json"]);
     assert_eq!([&groups[0]["lag"], &groups[1]["lag"]], [3, 0]);
-    assert!(broker
-        .failure(&["group", "describe", "behnd"])
-        .contains("did you mean behind?"));
+    assert!(
+        broker
+            .failure(&["group", "describe", "behnd"])
+            .contains("did you mean behind?")
+    );
 }
 
 #[test]

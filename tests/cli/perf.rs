@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::{data_dir, stderr, Broker};
+use super::{Broker, data_dir, stderr};
 
 #[test]
 fn every_load_runs_and_reports_in_json() {

@@ -6,9 +6,9 @@ use std::process::Stdio;
 use std::thread;
 
 use klamm_harness::eventually;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
-use super::{data_dir, stderr, Broker};
+use super::{Broker, data_dir, stderr};
 
 #[test]
 fn a_file_comes_back_byte_for_byte() {

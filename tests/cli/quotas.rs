@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::{data_dir, stderr, Broker};
+use super::{Broker, data_dir, stderr};
 
 fn words(line: &str) -> Vec<&str> {
     line.split(' ').collect()

@@ -9,9 +9,9 @@ use std::thread;
 
 use klamm_harness::http::{get, http_address, request};
 use klamm_harness::node::free_address;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
-use super::{data_dir, stderr, Broker};
+use super::{Broker, data_dir, stderr};
 
 const ORDER: &str = r#"{"type":"record","name":"Order","fields":[
     {"name":"id","type":"long"},

@@ -111,18 +111,22 @@ fn two_commands_give_a_secure_broker_and_a_user_with_its_rights() {
             format!("consume orders --profile shop/profile.toml --sasl-mechanism {mechanism}");
         assert_eq!(broker.stdout(&line), "a\nb\n");
     }
-    assert!(broker
-        .stdout("topic describe orders --profile shop")
-        .contains("orders"));
+    assert!(
+        broker
+            .stdout("topic describe orders --profile shop")
+            .contains("orders")
+    );
     assert!(failure(&broker.run("actors --profile shop")).contains("may not describe"));
     assert!(
         failure(&broker.run("topic delete orders --profile shop")).contains("AUTHORIZATION_FAILED")
     );
     let transaction = "produce orders lines --transaction --profile shop";
     assert!(failure(&broker.run(transaction)).contains("write transactional-id 'klamm-rust-*'"));
-    assert!(broker
-        .stdout("acl suggest --profile security/admin")
-        .contains("'klamm-rust-*'"));
+    assert!(
+        broker
+            .stdout("acl suggest --profile security/admin")
+            .contains("'klamm-rust-*'")
+    );
     broker
         .stdout("acl add --user shop write transactional-id klamm-rust-* --profile security/admin");
     broker.stdout(transaction);
@@ -247,9 +251,11 @@ fn a_token_works_from_a_variable_a_file_and_a_profile_until_it_is_revoked() {
     assert!(failure(&replacing).contains("already exists"));
     admin("token create --out root");
     broker.stdout("user create shop --profile root");
-    assert!(broker
-        .stdout(&format!("{explain} shop"))
-        .contains("User:shop"));
+    assert!(
+        broker
+            .stdout(&format!("{explain} shop"))
+            .contains("User:shop")
+    );
 
     admin("token revoke-all");
     let refused = failure(&with_variable(token));

@@ -6,7 +6,7 @@ use std::process::Stdio;
 use klamm_harness::process::signal;
 use rustix::process::Signal;
 
-use super::{data_dir, stderr, Broker};
+use super::{Broker, data_dir, stderr};
 
 /// Record `n` has the timestamp `n` seconds, the key `kN`, and is in partition `n % 3`.
 fn with_nine_records(broker: &Broker) {
@@ -18,14 +18,16 @@ fn with_nine_records(broker: &Broker) {
         )
     };
     let lines = Vec::from_iter((1..=9).map(line)).join("\n");
-    assert!(broker
-        .produce(
-            "t",
-            lines.as_bytes(),
-            &["-i", "json", "--transaction", "-H", "a=1"]
-        )
-        .status
-        .success());
+    assert!(
+        broker
+            .produce(
+                "t",
+                lines.as_bytes(),
+                &["-i", "json", "--transaction", "-H", "a=1"]
+            )
+            .status
+            .success()
+    );
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
 
-use super::{data_dir, setup, stderr, Broker};
+use super::{Broker, data_dir, setup, stderr};
 
 #[test]
 fn expired_records_get_a_warning_and_their_deletion_is_logged() {

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::{data_dir, stderr, Broker};
+use super::{Broker, data_dir, stderr};
 
 #[test]
 fn topics_are_created_described_altered_and_deleted() {

@@ -8,10 +8,10 @@ use klamm::record::{BatchBuilder, Codec, ProducerStamp};
 use klamm_harness::eventually;
 use klamm_harness::log_files::{batches, log_dirs};
 use klamm_harness::process::signal;
-use rustix::process::{waitid, Pid, Signal, WaitId, WaitIdOptions};
-use serde_json::{json, Value};
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, waitid};
+use serde_json::{Value, json};
 
-use super::{data_dir, stderr, Broker};
+use super::{Broker, data_dir, stderr};
 
 const TOPIC: &str = "t";
 
@@ -137,9 +137,11 @@ fn an_open_transaction_is_shown_and_aborted_by_its_id() {
     let holder = json!({"last_stable_offset": 1, "behind": 2, "producer_id": producer_id, "transactional_id": id});
     assert_eq!(broker.holder(), holder);
     assert!(broker.text(&["topic", "describe", TOPIC]).contains(id));
-    assert!(broker
-        .text(&["txn", "describe", id])
-        .contains("Ongoing, open for"));
+    assert!(
+        broker
+            .text(&["txn", "describe", id])
+            .contains("Ongoing, open for")
+    );
     let output = broker.run(&["consume", TOPIC]);
     assert_eq!(output.stdout, b"before\n");
     let note = stderr(&output);

@@ -1,7 +1,7 @@
 //! `klamm::admin`, as a Rust program uses it.
 
 use klamm::admin::offsets::{self, Target};
-use klamm::admin::{brokers, drain, reassignment, AdminError};
+use klamm::admin::{AdminError, brokers, drain, reassignment};
 use klamm::client::ProducerConfig;
 use klamm::model::{BrokerId, Offset, Timestamp};
 use klamm_harness::{Cluster, Node};

@@ -18,8 +18,8 @@ use klamm::model::{
 };
 use klamm::protocol::incremental_alter_configs::AlterConfigOp;
 use klamm::protocol::{
-    consumer_group_describe, describe_actors, describe_cluster, describe_configs, describe_groups,
-    describe_quorum, list_groups, Opaque,
+    Opaque, consumer_group_describe, describe_actors, describe_cluster, describe_configs,
+    describe_groups, describe_quorum, list_groups,
 };
 use klamm::record::{
     Attributes, BatchHeader, Codec, Header, Headers, RecordError, RecordFault, RecordView,
@@ -570,13 +570,13 @@ async fn a_program_produces_consumes_and_commits() -> Result<(), Box<dyn Error>>
 /// Items outside the client that have moved, under the paths that those commits gave them.
 #[allow(unused_imports)]
 mod former_paths {
-    use klamm::actors::group_coordinator::{is_internal_topic, OFFSETS_TOPIC};
+    use klamm::actors::group_coordinator::{OFFSETS_TOPIC, is_internal_topic};
     use klamm::actors::peer::Services;
+    use klamm::api::{ListenerSettings, quotas::Throttle};
     use klamm::api::{audit::Audit, authentication::Authenticator, authorization::Authorizer};
-    use klamm::api::{quotas::Throttle, ListenerSettings};
     use klamm::engine::{metadata::SCHEMAS_TOPIC, transaction::TRANSACTIONS_TOPIC};
-    use klamm::protocol::kafka::{decode_nullable_struct, encode_nullable_struct};
     use klamm::protocol::FRAME_BYTES_MAX_UNGREETED;
+    use klamm::protocol::kafka::{decode_nullable_struct, encode_nullable_struct};
 }
 
 /// What the stable libraries of commit d3d06f3c re-export from other crates. `.ci/semver` can't see these.
@@ -589,5 +589,5 @@ mod reexports {
     use klamm::serdes::{
         AvroJson, Login, RecordPart, Reference, Schema, SchemaError, SchemaIdentifier, SchemaType,
     };
-    use klamm_streams::{client, format::RecordView, Client, Timestamp};
+    use klamm_streams::{Client, Timestamp, client, format::RecordView};
 }

@@ -13,10 +13,10 @@ use klamm::model::{ErrorCode, Offset};
 use klamm_harness::eventually_async;
 use tokio::sync::mpsc::unbounded_channel;
 
-use crate::groups::{
-    await_committed, await_state, broker, committed, from_the_beginning, group, write, Worker,
-};
 use crate::groups::{GROUP, PARTITIONS, TEST_TIMEOUT, TOPIC};
+use crate::groups::{
+    Worker, await_committed, await_state, broker, committed, from_the_beginning, group, write,
+};
 use crate::{client, create};
 
 /// A member that commits only what it is asked to.

@@ -5,7 +5,7 @@ use klamm::client::{Client, ConsumerConfig, NewTopic, ProducerConfig, ProducerRe
 use klamm::model::Offset;
 use klamm_harness::{Node, WAIT_MAX};
 
-use crate::{client, POLL};
+use crate::{POLL, client};
 
 const TOPIC: &str = "state";
 

@@ -8,8 +8,8 @@ use klamm::serdes::{
     AvroJson, Decoder, Encoder, NewSchema, RecordPart, RegistryClient, Schema, SchemaIdentifier,
     SchemaReference, SchemaSource, SchemaType, SerdesError,
 };
-use klamm_harness::http::http_address;
 use klamm_harness::Setup;
+use klamm_harness::http::http_address;
 use serde_json::json;
 
 const ORDER: &str = r#"{"type":"record","name":"Order","fields":[{"name":"id","type":"long"}]}"#;

@@ -7,13 +7,13 @@ use klamm::model::BrokerId;
 use klamm_harness::binary::klamm;
 use klamm_harness::damage::Backup;
 use klamm_harness::node::free_address;
-use klamm_harness::{eventually, Cluster, Node, NODES};
+use klamm_harness::{Cluster, NODES, Node, eventually};
 use tempfile::TempDir;
 
 use crate::command_line::succeeds;
 use crate::damaged_metadata::{
-    assert_first_node_votes, assert_has_the_order, await_healed, grown, with_orders,
-    write_an_order, FIRST,
+    FIRST, assert_first_node_votes, assert_has_the_order, await_healed, grown, with_orders,
+    write_an_order,
 };
 use crate::growth::{await_voters, json_of};
 
@@ -218,9 +218,11 @@ fn the_last_voter_is_recovered_and_locks_the_others_out() {
     ] {
         assert!(asked.contains(words), "{asked}");
     }
-    assert!(recover(&["--follow", "2"])
-        .unwrap_err()
-        .contains("isn't a branch"));
+    assert!(
+        recover(&["--follow", "2"])
+            .unwrap_err()
+            .contains("isn't a branch")
+    );
     let recovered = recover(&["--yes"]).unwrap();
     let branch = recovered
         .split("--follow ")
@@ -231,10 +233,12 @@ fn the_last_voter_is_recovered_and_locks_the_others_out() {
         .unwrap();
     let follow = ["cluster", "recover", "--follow", branch, "--yes"];
     let follower = Settings::of(&mut cluster, observer);
-    assert!(follower
-        .run(&follow[..4])
-        .unwrap_err()
-        .contains("MAY BE CUT"));
+    assert!(
+        follower
+            .run(&follow[..4])
+            .unwrap_err()
+            .contains("MAY BE CUT")
+    );
     follower.run(&follow).unwrap();
     cluster.restart(&[FIRST, observer]);
     succeeds(&cluster, &["config", "set", "min.insync.replicas=1"]);

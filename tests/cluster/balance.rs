@@ -7,11 +7,11 @@ use klamm::model::BrokerId;
 use klamm::protocol::describe_balance::Response;
 use klamm_harness::history::Outcome;
 use klamm_harness::{Cluster, EAGER_BALANCER, NODES, WAIT_MAX};
-use tokio::time::{sleep, timeout, Duration};
+use tokio::time::{Duration, sleep, timeout};
 
+use crate::RECORDS_BETWEEN;
 use crate::command_line::succeeds;
 use crate::writers::Writers;
-use crate::RECORDS_BETWEEN;
 
 const PARTITIONS: i32 = 24;
 

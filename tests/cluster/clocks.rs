@@ -6,7 +6,7 @@ use klamm::client::{Client, GroupOffsets, NewTopic};
 use klamm::model::{Offset, Outcome, TransactionVersion};
 use klamm_harness::raw_cluster::RawCluster;
 use klamm_harness::raw_producer::{RawProducer, STATE_PARTITIONS};
-use klamm_harness::{eventually, Cluster, NODES};
+use klamm_harness::{Cluster, NODES, eventually};
 
 const MINUTE_MS: i64 = 60_000;
 /// More than records and offsets are kept.

@@ -5,11 +5,11 @@ use std::time::{Duration, Instant};
 use klamm::client::{Client, Commits, ConsumerConfig, GroupConfig, NewTopic, OffsetReset};
 use klamm::model::{BrokerId, Offset};
 use klamm::protocol::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};
-use klamm_harness::history::{check, Copies, Outcome};
+use klamm_harness::history::{Copies, Outcome, check};
 use klamm_harness::{Cluster, WAIT_MAX};
 
-use crate::writers::Writers;
 use crate::RECORDS_BETWEEN;
+use crate::writers::Writers;
 
 /// Some other node.
 fn not(node: BrokerId) -> BrokerId {
@@ -121,8 +121,8 @@ async fn topics_and_the_first_group_begin_while_a_node_is_away_which_fills_its_r
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_follower_whose_records_were_deleted_in_its_absence_starts_with_an_empty_log_and_can_lead(
-) {
+async fn a_follower_whose_records_were_deleted_in_its_absence_starts_with_an_empty_log_and_can_lead()
+ {
     let mut cluster = Cluster::start();
     let client = cluster.client().await;
     let admin = client.admin();

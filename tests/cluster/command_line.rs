@@ -5,7 +5,7 @@ use std::fs;
 use klamm::model::BrokerId;
 use klamm_harness::binary::klamm;
 use klamm_harness::process::Process;
-use klamm_harness::{eventually, Cluster, NODES};
+use klamm_harness::{Cluster, NODES, eventually};
 
 /// Runs a command. Returns whether it succeeded, and what it printed to stdout and stderr.
 fn run(cluster: &Cluster, arguments: &[&str]) -> (bool, String) {

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use klamm::model::BrokerId;
 use klamm_harness::damage::Backup;
-use klamm_harness::{eventually, Cluster, NODES};
+use klamm_harness::{Cluster, NODES, eventually};
 use serde_json::Value;
 use tempfile::NamedTempFile;
 
@@ -144,9 +144,10 @@ fn a_single_node_starts_with_earlier_metadata_only_if_the_operator_accepts_that(
     node.kill();
     backup.restore();
     node.launch();
-    assert!(node
-        .wait_for_log("it is an earlier copy")
-        .contains("metadata-mark"));
+    assert!(
+        node.wait_for_log("it is an earlier copy")
+            .contains("metadata-mark")
+    );
     assert!(!node.wait().success());
     fs::remove_file(disk.join("metadata-mark")).unwrap();
     node.restart();

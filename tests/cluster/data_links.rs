@@ -4,7 +4,7 @@ use klamm::model::{BrokerId, ErrorCode};
 use klamm_harness::batches::batch;
 use klamm_harness::requests::ACKS_ALL;
 use klamm_harness::wire::Wire;
-use klamm_harness::{eventually, Cluster, NODES, WAIT_MAX};
+use klamm_harness::{Cluster, NODES, WAIT_MAX, eventually};
 
 const PARTITIONS: i32 = 60;
 const SETTINGS: [(&str, &str); 1] = [("KLAMM__ACTORS__ARBITERS", "2")];

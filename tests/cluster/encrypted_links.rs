@@ -1,9 +1,9 @@
 //! A running cluster turns on TLS between its nodes.
 
-use klamm_harness::history::{check, Copies};
+use klamm_harness::history::{Copies, check};
 use klamm_harness::{Cluster, NODES};
 
-use super::{Writers, RECORDS_BETWEEN};
+use super::{RECORDS_BETWEEN, Writers};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn links_go_from_off_to_required_one_node_at_a_time_while_clients_write() {

@@ -3,7 +3,7 @@
 use klamm::client::{ProducerConfig, ProducerRecord};
 use klamm::model::BrokerId;
 use klamm_harness::small_disks::SmallDisk;
-use klamm_harness::{eventually, Cluster};
+use klamm_harness::{Cluster, eventually};
 
 use crate::command_line::succeeds;
 

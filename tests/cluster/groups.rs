@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use klamm::client::{Client, Commits, ConsumerConfig, GroupConfig, OffsetReset};
 use klamm::model::BrokerId;
-use klamm_harness::{env_number, eventually, Cluster, WAIT_MAX};
+use klamm_harness::{Cluster, WAIT_MAX, env_number, eventually};
 use rdkafka::config::{ClientConfig, FromClientConfig};
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::message::Message;

@@ -8,17 +8,17 @@ use klamm::client::{Client, Resource};
 use klamm::model::BrokerId;
 use klamm::model::Outcome::Commit;
 use klamm::protocol::describe_topic_partitions;
-use klamm_harness::connect::{append, FEW_PARTITIONS, STRING_CONVERTER};
-use klamm_harness::history::{check, Copies, Outcome};
+use klamm_harness::connect::{FEW_PARTITIONS, STRING_CONVERTER, append};
+use klamm_harness::history::{Copies, Outcome, check};
 use klamm_harness::http::{get, register_schema};
 use klamm_harness::mixed_writers::{MixedWriters, ONE_REQUEST, PARTITIONS, TOPIC};
 use klamm_harness::network::{Cut, Network};
 use klamm_harness::node::free_address;
 use klamm_harness::raw_cluster::RawCluster;
-use klamm_harness::raw_producer::{RawProducer, PROTOCOLS};
+use klamm_harness::raw_producer::{PROTOCOLS, RawProducer};
 use klamm_harness::rng::Rng;
-use klamm_harness::{binary, env_number, eventually, Cluster, Connect, Node, NODES, WAIT_MAX};
-use serde_json::{json, Value};
+use klamm_harness::{Cluster, Connect, NODES, Node, WAIT_MAX, binary, env_number, eventually};
+use serde_json::{Value, json};
 use tokio::task::block_in_place;
 use tokio::time::sleep;
 
@@ -330,9 +330,11 @@ fn an_empty_node_founds_no_cluster_while_its_seeds_are_down() {
     assert!(!identity.exists());
     cluster.node(first).restart();
     cluster.node(second).await_listening();
-    assert!(fs::read_to_string(identity)
-        .unwrap()
-        .contains(cluster_id.as_str().unwrap()));
+    assert!(
+        fs::read_to_string(identity)
+            .unwrap()
+            .contains(cluster_id.as_str().unwrap())
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

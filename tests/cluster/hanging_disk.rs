@@ -1,8 +1,8 @@
 //! A node whose disk doesn't respond any more, without an error.
 
 use klamm::client::{ProducerConfig, ProducerRecord};
-use klamm_harness::small_disks::HangingDisk;
 use klamm_harness::Cluster;
+use klamm_harness::small_disks::HangingDisk;
 use klamm_model::BrokerId;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

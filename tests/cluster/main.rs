@@ -40,8 +40,8 @@ mod writers;
 use std::time::{Duration, Instant};
 
 use klamm::model::BrokerId;
-use klamm_harness::history::{check, Copies};
-use klamm_harness::{env_number, Cluster, NODES};
+use klamm_harness::history::{Copies, check};
+use klamm_harness::{Cluster, NODES, env_number};
 
 use writers::Writers;
 

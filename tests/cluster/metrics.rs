@@ -3,7 +3,7 @@
 use klamm::client::ProducerRecord;
 use klamm::model::Offset;
 use klamm_harness::http::get;
-use klamm_harness::{eventually, Cluster, NODES};
+use klamm_harness::{Cluster, NODES, eventually};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_group_has_a_lag_for_partitions_on_any_node() {

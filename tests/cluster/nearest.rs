@@ -6,15 +6,15 @@ use std::time::Instant;
 
 use klamm::model::BrokerId;
 use klamm_harness::cluster::rack;
-use klamm_harness::history::{check, Copies};
+use klamm_harness::history::{Copies, check};
 use klamm_harness::{Cluster, WAIT_MAX};
 use rdkafka::consumer::{Consumer, ConsumerContext, StreamConsumer};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::statistics::Statistics;
 use rdkafka::{ClientConfig, ClientContext, Message, Offset, TopicPartitionList};
 
-use crate::writers::Writers;
 use crate::RECORDS_BETWEEN;
+use crate::writers::Writers;
 
 /// From which brokers librdkafka says that it fetches.
 #[derive(Clone, Default)]

@@ -6,8 +6,8 @@ use klamm::client::Election;
 use klamm::model::BrokerId;
 use klamm_harness::Cluster;
 
-use crate::writers::Writers;
 use crate::RECORDS_BETWEEN;
+use crate::writers::Writers;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_that_cant_open_its_log_lets_another_one_lead_until_it_can() {

@@ -4,12 +4,12 @@ use std::time::{Duration, Instant};
 
 use crate::command_line::succeeds;
 use klamm::model::{BrokerId, ErrorCode};
-use klamm_harness::history::{check, Copies};
 use klamm_harness::Cluster;
+use klamm_harness::history::{Copies, check};
 
+use crate::RECORDS_BETWEEN;
 use crate::placement::reassign;
 use crate::writers::Writers;
-use crate::RECORDS_BETWEEN;
 
 const FOURTH: BrokerId = BrokerId(4);
 

@@ -2,12 +2,12 @@
 
 use klamm::client::{Client, ClientError, Election, PartitionTarget, Reassigning};
 use klamm::model::{BrokerId, ErrorCode};
-use klamm_harness::history::{check, Copies};
 use klamm_harness::Cluster;
+use klamm_harness::history::{Copies, check};
 
+use crate::RECORDS_BETWEEN;
 use crate::command_line::{fails, succeeds};
 use crate::writers::Writers;
-use crate::RECORDS_BETWEEN;
 
 /// Asks for other replicas of the only partition, or for none others any more.
 pub async fn reassign(client: &Client, topic: &str, replicas: Option<&[i32]>) -> ErrorCode {

@@ -1,10 +1,10 @@
 //! A cluster with the fallbacks that systems other than Linux use.
 
-use klamm_harness::history::{check, Copies};
+use klamm_harness::history::{Copies, check};
 use klamm_harness::{Cluster, NODES};
 
-use crate::writers::Writers;
 use crate::RECORDS_BETWEEN;
+use crate::writers::Writers;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn without_the_calls_of_linux_records_are_replicated_recovered_and_read() {

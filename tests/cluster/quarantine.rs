@@ -9,8 +9,8 @@ use klamm::model::{BrokerId, Offset};
 use klamm_harness::cluster::rack;
 use klamm_harness::{Cluster, WAIT_MAX};
 
-use crate::writers::Writers;
 use crate::RECORDS_BETWEEN;
+use crate::writers::Writers;
 
 /// The least that a topic may have.
 const SEGMENT_BYTES: usize = 1 << 20;

@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 use klamm::client::{Consumer, ConsumerConfig, StartAt};
 use klamm_harness::{Cluster, WAIT_MAX};
 
-use crate::writers::Writers;
 use crate::RECORDS_BETWEEN;
+use crate::writers::Writers;
 
 /// Less than the time-out of a request, which is 30 s.
 const HANGS_MAX: Duration = Duration::from_secs(15);

@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use klamm::client::{Client, ProducerConfig, ProducerRecord};
 use klamm::model::BrokerId;
-use klamm::record::{checksum, BatchHeader};
+use klamm::record::{BatchHeader, checksum};
 use klamm_harness::http::get;
 use klamm_harness::wire::Wire;
-use klamm_harness::{binary, eventually, Cluster, NODES};
+use klamm_harness::{Cluster, NODES, binary, eventually};
 use tokio::time::interval;
 
 use crate::command_line::fails;
@@ -104,10 +104,11 @@ impl Orders {
         }
         self.cluster.await_in_sync("orders").await;
         let read = self.cluster.read_all(&self.client, "orders").await;
-        assert!(read
-            .into_iter()
-            .map(|(_, it)| it)
-            .eq((0..RECORDS).map(value)));
+        assert!(
+            read.into_iter()
+                .map(|(_, it)| it)
+                .eq((0..RECORDS).map(value))
+        );
     }
 }
 

@@ -3,7 +3,7 @@
 use klamm::client::{ProducerConfig, ProducerRecord};
 use klamm::model::BrokerId;
 use klamm_harness::http::get;
-use klamm_harness::{eventually, Cluster, NODES};
+use klamm_harness::{Cluster, NODES, eventually};
 
 use crate::command_line::{fails, succeeds};
 

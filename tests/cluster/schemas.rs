@@ -11,8 +11,8 @@ use klamm_harness::batches::batch;
 use klamm_harness::http::{get, register_schema, request};
 use klamm_harness::requests::ACKS_ALL;
 use klamm_harness::wire::Wire;
-use klamm_harness::{eventually, Cluster, NODES};
-use serde_json::{json, Value};
+use klamm_harness::{Cluster, NODES, eventually};
+use serde_json::{Value, json};
 
 /// A schema's text and its subject, by the id that a node has acknowledged.
 type Registered = Arc<Mutex<BTreeMap<i64, BTreeSet<String>>>>;

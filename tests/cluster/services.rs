@@ -1,12 +1,12 @@
 //! Services that are killed by name on all nodes.
 
-use klamm_harness::history::{check, Copies};
+use klamm_harness::history::{Copies, check};
 use klamm_harness::network::others;
 use klamm_harness::wire::Wire;
 use klamm_harness::{Cluster, NODES};
 
-use crate::writers::Writers;
 use crate::RECORDS_BETWEEN;
+use crate::writers::Writers;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn fencing_and_replication_resume_after_every_service_was_killed() {

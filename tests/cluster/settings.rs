@@ -9,7 +9,7 @@ use klamm_harness::http::get;
 use klamm_harness::raw_cluster::{RawCluster, Role};
 use klamm_harness::requests::ACKS_ALL;
 use klamm_harness::wire::Wire;
-use klamm_harness::{binary, eventually, Cluster, NODES};
+use klamm_harness::{Cluster, NODES, binary, eventually};
 
 use crate::command_line::{fails, succeeds};
 
@@ -208,10 +208,12 @@ fn log_levels_change_on_one_broker_or_all_until_they_are_reset() {
         levels.contains("klamm_api ERROR 1,3 klamm_api INFO 2"),
         "{levels}"
     );
-    assert!(!cluster
-        .node(BrokerId(1))
-        .log()
-        .contains("changed the log levels"));
+    assert!(
+        !cluster
+            .node(BrokerId(1))
+            .log()
+            .contains("changed the log levels")
+    );
     let refused = fails(&cluster, &["config", "log-level", "sled=off", "loud"]);
     assert!(refused.contains("Valid log levels are"), "{refused}");
     assert_eq!(klamm(&cluster, "config log-level"), levels);
@@ -349,10 +351,11 @@ fn a_grown_cluster_warns_of_single_replicas_until_topics_and_default_have_more()
     assert!(klamm(&cluster, "topic replicate -r 2").contains("no partition has to move"));
     let mut wire = connect(&mut cluster, BrokerId(1));
     for topic in ["old", "new"] {
-        assert!(wire
-            .topic(topic)
-            .partitions
-            .iter()
-            .all(|it| it.replica_nodes.len() == 3));
+        assert!(
+            wire.topic(topic)
+                .partitions
+                .iter()
+                .all(|it| it.replica_nodes.len() == 3)
+        );
     }
 }

@@ -5,9 +5,9 @@ use std::path::Path;
 
 use klamm::client::{Client, Election, ProducerConfig, ProducerRecord};
 use klamm::model::BrokerId;
-use klamm_harness::damage::{files_below, Backup, Damage};
+use klamm_harness::damage::{Backup, Damage, files_below};
 use klamm_harness::wire::Wire;
-use klamm_harness::{eventually, Cluster, NODES};
+use klamm_harness::{Cluster, NODES, eventually};
 
 use crate::command_line::{fails, succeeds};
 

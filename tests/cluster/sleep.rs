@@ -4,10 +4,10 @@ use klamm::client::Client;
 use klamm::model::{BrokerId, ErrorCode, Outcome, PartitionId, TransactionVersion};
 use klamm::protocol::produce;
 use klamm_harness::batches::batch;
-use klamm_harness::history::{check, Copies};
+use klamm_harness::history::{Copies, check};
 use klamm_harness::raw_cluster::{RawCluster, Role};
 use klamm_harness::raw_producer::{RawProducer, STATE_PARTITIONS};
-use klamm_harness::requests::{produce_request, ACKS_ALL};
+use klamm_harness::requests::{ACKS_ALL, produce_request};
 use klamm_harness::wire::Wire;
 use klamm_harness::{Cluster, NODES, WAIT_MAX};
 

@@ -3,8 +3,8 @@
 use klamm::client::{Client, Election};
 use klamm_harness::{Cluster, NODES};
 
-use crate::writers::Writers;
 use crate::RECORDS_BETWEEN;
+use crate::writers::Writers;
 
 /// Many, so that some of them are between two roles whenever a node closes its logs.
 const PARTITIONS: i32 = 60;

@@ -5,13 +5,13 @@ use std::time::{Duration, Instant};
 use klamm::client::{Client, ProducerConfig, ProducerRecord, Resource};
 use klamm::model::BrokerId;
 use klamm::protocol::describe_configs::ConfigSource;
-use klamm_harness::history::{check, Copies};
-use klamm_harness::{eventually, Cluster, WAIT_MAX};
+use klamm_harness::history::{Copies, check};
+use klamm_harness::{Cluster, WAIT_MAX, eventually};
 use serde_json::json;
 
+use crate::RECORDS_BETWEEN;
 use crate::command_line::succeeds;
 use crate::writers::Writers;
-use crate::RECORDS_BETWEEN;
 
 const RATE: usize = 1_000_000;
 /// The allowance for a throttle's burst, plus the overshoot of the last push.

@@ -1,13 +1,13 @@
 //! Writers that continue whatever happens to the nodes, and remember the outcome of each record.
 
-use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::time::{Duration, Instant};
 
 use klamm::client::{ProducerConfig, ProducerRecord};
 use klamm_harness::acknowledgements::Acknowledgements;
 use klamm_harness::history::{Outcome, Sent};
-use klamm_harness::{eventually_async, Cluster};
+use klamm_harness::{Cluster, eventually_async};
 use tokio::task::JoinHandle;
 
 #[derive(Default)]

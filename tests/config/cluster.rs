@@ -5,7 +5,7 @@ use std::path::Path;
 use klamm::config::{Config, Secret};
 use klamm::model::BrokerId;
 
-use super::{parse, SECRET};
+use super::{SECRET, parse};
 
 #[test]
 fn the_environment_makes_a_node_one_of_a_cluster() {

@@ -7,21 +7,47 @@ const FILES: &str = "tls.certificate_file = 'a'\ntls.key_file = 'b'\n";
 #[test]
 fn a_listener_is_refused_if_it_lacks_what_it_needs() {
     for (text, expected) in [
-        ("listeners.kafka.tls = 'required'", "tls.certificate_file must be set"),
+        (
+            "listeners.kafka.tls = 'required'",
+            "tls.certificate_file must be set",
+        ),
         ("listeners.kafka.tls = 'yes'", "listeners.kafka.tls"),
         ("listeners.kafka.authentication = ''", "can't be empty"),
-        ("listeners.kafka.authentication = 'scarm'", "\"scarm\" is unknown"),
-        ("listeners.native.authentication = 'plain'", "which needs TLS"),
-        ("listeners.http.authentication = 'plain'", "listeners.http.plain_without_tls = true"),
-        ("listeners.kafka.authentication = 'token'\nlisteners.kafka.plain_without_tls = true", "which needs TLS"),
-        ("listeners.http.allowed_hosts = 'a, https://b'", "\"https://b\" must be HOST or HOST:PORT"),
+        (
+            "listeners.kafka.authentication = 'scarm'",
+            "\"scarm\" is unknown",
+        ),
+        (
+            "listeners.native.authentication = 'plain'",
+            "which needs TLS",
+        ),
+        (
+            "listeners.http.authentication = 'plain'",
+            "listeners.http.plain_without_tls = true",
+        ),
+        (
+            "listeners.kafka.authentication = 'token'\nlisteners.kafka.plain_without_tls = true",
+            "which needs TLS",
+        ),
+        (
+            "listeners.http.allowed_hosts = 'a, https://b'",
+            "\"https://b\" must be HOST or HOST:PORT",
+        ),
         ("listeners.http.allowed_hosts = '*'", "or a wildcard"),
-        ("tls.key_password = 'a'\ntls.key_password_file = 'b'", "can't both be set"),
-        ("listeners.http.authentication = 'scram'", "which HTTP doesn't support"),
+        (
+            "tls.key_password = 'a'\ntls.key_password_file = 'b'",
+            "can't both be set",
+        ),
+        (
+            "listeners.http.authentication = 'scram'",
+            "which HTTP doesn't support",
+        ),
         ("security.super_users = 'admin'", "such as User:alice"),
         ("security.session_lifetime_ms = 5", "must be at least 2000"),
         (
-            &format!("{FILES}listeners.kafka.tls = 'optional'\nlisteners.kafka.authentication = 'certificate'"),
+            &format!(
+                "{FILES}listeners.kafka.tls = 'optional'\nlisteners.kafka.authentication = 'certificate'"
+            ),
             "tls.ca_file must be set",
         ),
     ] {

@@ -3,9 +3,9 @@
 use std::fs;
 use std::process::Output;
 
-use klamm_harness::connect::{append, start_node, STRING_CONVERTER};
-use klamm_harness::{eventually, http, Connect, Node};
-use serde_json::{json, Value};
+use klamm_harness::connect::{STRING_CONVERTER, append, start_node};
+use klamm_harness::{Connect, Node, eventually, http};
+use serde_json::{Value, json};
 
 /// Its stdout; it must succeed.
 pub fn stdout(connect: &Connect, args: &[&str]) -> String {

@@ -4,10 +4,10 @@ use std::collections::HashSet;
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 
-use klamm_harness::connect::{start_node, Stored, STRING_CONVERTER};
-use klamm_harness::node::{free_address, Node};
-use klamm_harness::{eventually, Connect};
-use serde_json::{json, Value};
+use klamm_harness::connect::{STRING_CONVERTER, Stored, start_node};
+use klamm_harness::node::{Node, free_address};
+use klamm_harness::{Connect, eventually};
+use serde_json::{Value, json};
 
 const JSON_CONVERTER: &str = "org.apache.kafka.connect.json.JsonConverter";
 

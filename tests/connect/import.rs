@@ -4,7 +4,7 @@ use std::fs;
 
 use klamm::client::ProducerRecord;
 use klamm_harness::connect::{append, start_java_worker, start_node};
-use klamm_harness::{eventually, Connect};
+use klamm_harness::{Connect, eventually};
 use serde_json::json;
 
 use crate::command_line::{stderr, stdout};

@@ -6,8 +6,8 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use klamm_client::ProducerRecord;
-use klamm_harness::{eventually, Connect, Node, WAIT_MAX};
-use serde_json::{json, Value};
+use klamm_harness::{Connect, Node, WAIT_MAX, eventually};
+use serde_json::{Value, json};
 
 use crate::postgresql_server::PostgreSql;
 
@@ -155,10 +155,12 @@ fn each_row_and_change_arrives_once_although_the_node_and_the_database_are_kille
         "the snapshot wasn't interrupted twice"
     );
     let table = server.sql("SELECT id, version FROM items ORDER BY id");
-    assert!(versions
-        .iter()
-        .map(|(id, version)| format!("{id}|{version}"))
-        .eq(table.lines()));
+    assert!(
+        versions
+            .iter()
+            .map(|(id, version)| format!("{id}|{version}"))
+            .eq(table.lines())
+    );
 }
 
 #[test]
@@ -186,9 +188,11 @@ fn a_lost_slot_fails_the_task_until_its_offsets_are_reset() {
     });
     server.sql("SELECT pg_drop_replication_slot('debezium'); INSERT INTO items VALUES (2)");
     connect.act("db", "resume");
-    assert!(connect
-        .await_failure("db")
-        .contains("slot debezium doesn't exist"));
+    assert!(
+        connect
+            .await_failure("db")
+            .contains("slot debezium doesn't exist")
+    );
 
     for command in [
         &["stop", "db"][..],

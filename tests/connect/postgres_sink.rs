@@ -3,11 +3,11 @@
 use std::process::Command;
 
 use klamm_client::ProducerRecord;
-use klamm_harness::{binary, eventually, Cluster, Connect, Node};
+use klamm_harness::{Cluster, Connect, Node, binary, eventually};
 use klamm_model::BrokerId;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
-use crate::postgresql_server::{repository_file, PostgreSql};
+use crate::postgresql_server::{PostgreSql, repository_file};
 
 const PARTITIONS: i32 = 3;
 const ROUND: i32 = 600;
@@ -79,9 +79,11 @@ fn each_record_is_one_row_or_a_dead_letter_through_kills() {
         (2 * ROUND - 1).to_string()
     );
     let letters = connect.await_records("refused", 1);
-    assert!(letters
-        .iter()
-        .all(|letter| letter.json()["payload"]["n"] == 700));
+    assert!(
+        letters
+            .iter()
+            .all(|letter| letter.json()["payload"]["n"] == 700)
+    );
 
     // A reset reaches the offsets in the database.
     connect.act("rows", "stop");
@@ -153,7 +155,9 @@ fn a_follower_keeps_each_type_and_the_large_values_that_an_update_leaves_out() {
     connect.start("orders-source", &source);
     connect.start("orders-sink", &sink);
 
-    let changes = format!("INSERT INTO orders VALUES (2, 1, {values}); INSERT INTO orders VALUES (3); UPDATE orders SET version = 2");
+    let changes = format!(
+        "INSERT INTO orders VALUES (2, 1, {values}); INSERT INTO orders VALUES (3); UPDATE orders SET version = 2"
+    );
     for (sql, versions) in [("", "1"), (&changes, "6")] {
         database.sql(sql);
         eventually("the copy has the changes", || {
@@ -226,7 +230,10 @@ fn avros_logical_types_arrive_in_old_and_new_columns_through_a_url_with_a_passwo
     connect.start("times", &config);
     let rows = || database.sql("SET timezone = UTC; SELECT * FROM times");
     eventually("the row arrives", || !rows().is_empty());
-    assert_eq!(rows(), "1970-01-01 00:00:00.000001+00|$0.01|0.01|1970-01-01 01:00:00.000001|00:00:00.000001|1970-01-01 00:00:00.001");
+    assert_eq!(
+        rows(),
+        "1970-01-01 00:00:00.000001+00|$0.01|0.01|1970-01-01 01:00:00.000001|00:00:00.000001|1970-01-01 00:00:00.001"
+    );
     for path in ["?expand=info", "/times", "/times/config", "/times/tasks"] {
         let shown = connect
             .ok("GET", &format!("/connectors{path}"), &json!(null))

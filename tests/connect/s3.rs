@@ -4,9 +4,9 @@ use std::ops::Range;
 
 use klamm_client::ProducerRecord;
 use klamm_harness::connect::start_node;
-use klamm_harness::{eventually, Cluster, Connect, NODES};
+use klamm_harness::{Cluster, Connect, NODES, eventually};
 use klamm_model::BrokerId;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 use crate::minio::Minio;
 

@@ -15,7 +15,7 @@ use rskafka::client::partition::OffsetAt;
 
 use crate::entry::many;
 use crate::exchange::create_topic;
-use crate::library::{admin, consumer_at, next_message, rskafka, rskafka_client, Library, WAIT};
+use crate::library::{Library, WAIT, admin, consumer_at, next_message, rskafka, rskafka_client};
 use crate::report::{Client, Row};
 
 const TOPIC: ResourceSpecifier = ResourceSpecifier::Topic("t");
@@ -40,7 +40,10 @@ async fn config(broker: &Node, name: &str) -> (String, ConfigSource) {
 
 #[tokio::test]
 async fn rdkafka_creates_grows_and_deletes_topics() {
-    let row = Row::new(Client::Rdkafka, "AdminClient: creates topics with configs, adds partitions, deletes topics; errors have Kafka's codes");
+    let row = Row::new(
+        Client::Rdkafka,
+        "AdminClient: creates topics with configs, adds partitions, deletes topics; errors have Kafka's codes",
+    );
     let broker = Node::start();
     let admin = admin(&broker);
     let options = AdminOptions::new().operation_timeout(Some(WAIT));

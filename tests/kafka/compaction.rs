@@ -7,8 +7,8 @@ use std::time::Instant;
 use klamm::client::{ConsumerConfig, StartAt};
 use klamm::model::Offset;
 use klamm::record::{BatchHeader, Codec};
-use klamm_harness::rng::Rng;
 use klamm_harness::Node;
+use klamm_harness::rng::Rng;
 use rdkafka::admin::{AdminOptions, NewTopic, TopicReplication};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::message::Message;
@@ -16,8 +16,8 @@ use rdkafka::producer::FutureProducer;
 
 use crate::entry::{Entry, TIME};
 use crate::library::{
-    admin, consumer_at, entry, klamm, next_message, rdkafka, rskafka, rskafka_entry, send, Library,
-    WAIT,
+    Library, WAIT, admin, consumer_at, entry, klamm, next_message, rdkafka, rskafka, rskafka_entry,
+    send,
 };
 use crate::log_files::batches;
 use crate::report::{Client, Row};

@@ -3,16 +3,16 @@
 use std::collections::VecDeque;
 
 use klamm_harness::Node;
+use rdkafka::Offset;
 use rdkafka::consumer::BaseConsumer;
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::producer::{DeliveryFuture, FutureProducer};
-use rdkafka::Offset;
 use rskafka::client::partition::Compression;
 
 use crate::entry::Entry;
 use crate::exchange::create_topic;
 use crate::library::{
-    consumer_at, entry, next_event, rdkafka, rskafka, rskafka_record, send, Library,
+    Library, consumer_at, entry, next_event, rdkafka, rskafka, rskafka_record, send,
 };
 use crate::log_files::batches;
 use crate::report::{Client, Row};
@@ -98,7 +98,10 @@ async fn idempotent_records_are_there_once_and_in_order_although_the_broker_is_k
 
 #[tokio::test]
 async fn rskafka_goes_on_after_the_broker_was_killed() {
-    let row = Row::new(Client::Rskafka, "after kill -9 and restart of the broker, a running client finds all acknowledged records and writes the next one");
+    let row = Row::new(
+        Client::Rskafka,
+        "after kill -9 and restart of the broker, a running client finds all acknowledged records and writes the next one",
+    );
     let mut broker = Node::start();
     create_topic(&broker, "killed", 1).await;
     let partition = rskafka(&broker, "killed", 0).await;

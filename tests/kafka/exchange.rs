@@ -3,7 +3,7 @@
 
 use std::collections::HashMap;
 
-use klamm::client::{partition_of_key, ProducerConfig, ProducerRecord};
+use klamm::client::{ProducerConfig, ProducerRecord, partition_of_key};
 use klamm::record::Codec;
 use klamm_harness::Node;
 use rdkafka::admin::{AdminOptions, NewTopic, TopicReplication};
@@ -12,8 +12,8 @@ use rdkafka::message::{Message, Timestamp};
 use rdkafka::producer::{FutureProducer, FutureRecord};
 use rdkafka::{Offset, TopicPartitionList};
 
-use crate::entry::{many, peculiar, with_peculiar_headers, Entry, TIME};
-use crate::library::{admin, consumer_at, klamm, next, next_message, rdkafka, send, Library, WAIT};
+use crate::entry::{Entry, TIME, many, peculiar, with_peculiar_headers};
+use crate::library::{Library, WAIT, admin, consumer_at, klamm, next, next_message, rdkafka, send};
 use crate::log_files::batches;
 use crate::report::{Client, Row};
 
@@ -47,7 +47,10 @@ async fn exchange(writer: Library, codec: Codec, readers: &[Library], entries: &
 
 #[tokio::test]
 async fn all_clients_read_records_of_rdkafka_in_each_codec() {
-    let row = Row::new(Client::Rdkafka, "produces with the codecs none, gzip, snappy, lz4 and zstd: the log files are compressed, and rdkafka, rskafka and klamm::client read the same records");
+    let row = Row::new(
+        Client::Rdkafka,
+        "produces with the codecs none, gzip, snappy, lz4 and zstd: the log files are compressed, and rdkafka, rskafka and klamm::client read the same records",
+    );
     for codec in Codec::ALL {
         exchange(Library::Rdkafka, codec, &Library::ALL, &many()).await;
     }
@@ -56,7 +59,10 @@ async fn all_clients_read_records_of_rdkafka_in_each_codec() {
 
 #[tokio::test]
 async fn all_clients_read_records_of_rskafka_in_each_codec() {
-    let row = Row::new(Client::Rskafka, "produces with the codecs none, gzip, snappy, lz4 and zstd: the log files are compressed, and rdkafka, rskafka and klamm::client read the same records");
+    let row = Row::new(
+        Client::Rskafka,
+        "produces with the codecs none, gzip, snappy, lz4 and zstd: the log files are compressed, and rdkafka, rskafka and klamm::client read the same records",
+    );
     for codec in Codec::ALL {
         exchange(Library::Rskafka, codec, &Library::ALL, &many()).await;
     }
@@ -82,8 +88,14 @@ async fn all_clients_read_records_of_klamms_client_in_each_codec() {
 
 #[tokio::test]
 async fn nulls_empty_values_and_odd_times_pass_unchanged() {
-    let rdkafka = Row::new(Client::Rdkafka, "null and empty keys and values (tombstones), headers and any timestamps, exchanged between rdkafka, rskafka and klamm::client");
-    let rskafka = Row::new(Client::Rskafka, "null and empty keys and values (tombstones), headers and any timestamps, exchanged between rdkafka, rskafka and klamm::client");
+    let rdkafka = Row::new(
+        Client::Rdkafka,
+        "null and empty keys and values (tombstones), headers and any timestamps, exchanged between rdkafka, rskafka and klamm::client",
+    );
+    let rskafka = Row::new(
+        Client::Rskafka,
+        "null and empty keys and values (tombstones), headers and any timestamps, exchanged between rdkafka, rskafka and klamm::client",
+    );
     for writer in Library::ALL {
         exchange(writer, Codec::None, &Library::ALL, &peculiar()).await;
     }
@@ -169,9 +181,11 @@ async fn a_key_has_the_same_partition_with_each_client() {
         places.entry(key).or_default().push(message.partition());
     }
     assert_eq!(places.len(), keys.len());
-    assert!(places
-        .values()
-        .all(|of_key| of_key.len() == 2 && of_key[0] == of_key[1]));
+    assert!(
+        places
+            .values()
+            .all(|of_key| of_key.len() == 2 && of_key[0] == of_key[1])
+    );
     row.works();
 }
 

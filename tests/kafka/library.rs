@@ -8,6 +8,7 @@ use klamm::client::{Consumer, ConsumerConfig, ProducerConfig, ProducerRecord, St
 use klamm::model::{Offset, Timestamp};
 use klamm::record::{Codec, Header};
 use klamm_harness::Node;
+use rdkafka::ClientConfig;
 use rdkafka::admin::AdminClient;
 use rdkafka::client::DefaultClientContext;
 use rdkafka::config::FromClientConfig;
@@ -16,10 +17,9 @@ use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode};
 use rdkafka::message::{BorrowedMessage, Headers as _, Message, OwnedHeaders};
 use rdkafka::producer::{DeliveryFuture, FutureProducer, FutureRecord};
 use rdkafka::topic_partition_list::TopicPartitionList;
-use rdkafka::ClientConfig;
 use rskafka::chrono::DateTime;
-use rskafka::client::partition::{Compression, PartitionClient, UnknownTopicHandling};
 use rskafka::client::ClientBuilder;
+use rskafka::client::partition::{Compression, PartitionClient, UnknownTopicHandling};
 use rskafka::record::Record;
 
 use crate::entry::Entry;

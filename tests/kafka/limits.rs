@@ -9,7 +9,7 @@ use rskafka::client::partition::Compression;
 
 use crate::entry::Entry;
 use crate::exchange::create_topic;
-use crate::library::{rdkafka, rskafka, rskafka_record, send, Library};
+use crate::library::{Library, rdkafka, rskafka, rskafka_record, send};
 use crate::report::{Client, Row};
 
 const LARGE: usize = 900 * 1024;

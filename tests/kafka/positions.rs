@@ -16,8 +16,8 @@ use rskafka::client::partition::{Compression, OffsetAt};
 use crate::entry::{Entry, TIME};
 use crate::exchange::create_topic;
 use crate::library::{
-    consumer_at, next, next_event, next_message, rdkafka, rskafka, rskafka_record, send, Library,
-    WAIT,
+    Library, WAIT, consumer_at, next, next_event, next_message, rdkafka, rskafka, rskafka_record,
+    send,
 };
 use crate::report::{Client, Row};
 

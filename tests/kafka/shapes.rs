@@ -3,11 +3,11 @@
 
 use klamm::model::Isolation::{self, ReadCommitted, ReadUncommitted};
 use klamm::protocol::fetch;
+use klamm_harness::Node;
 use klamm_harness::batches::split;
 use klamm_harness::requests::{fetch_request, only_partition};
-use klamm_harness::shapes::{write_all, write_tiered, Shape};
+use klamm_harness::shapes::{Shape, write_all, write_tiered};
 use klamm_harness::wire::Wire;
-use klamm_harness::Node;
 
 use crate::library::{consumer_at, klamm, next, rskafka};
 use crate::report::{Client, Row};

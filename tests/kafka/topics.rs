@@ -3,19 +3,19 @@
 use std::time::Duration;
 
 use klamm_harness::Node;
+use rdkafka::Offset;
 use rdkafka::admin::{AdminOptions, NewPartitions};
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::producer::{FutureProducer, Producer};
-use rdkafka::Offset;
 use rskafka::client::error::{Error, ProtocolError};
 use rskafka::client::partition::{Compression, UnknownTopicHandling};
 
 use crate::entry::Entry;
 use crate::exchange::create_topic;
 use crate::library::{
-    admin, consumer_at, next, next_event, offer, rdkafka, rskafka, rskafka_client, rskafka_record,
-    send, WAIT,
+    WAIT, admin, consumer_at, next, next_event, offer, rdkafka, rskafka, rskafka_client,
+    rskafka_record, send,
 };
 use crate::report::{Client, Row};
 
@@ -132,7 +132,10 @@ async fn rskafka_finds_partitions_that_were_added() {
 
 #[tokio::test]
 async fn rdkafka_gets_an_error_when_its_topic_is_deleted() {
-    let row = Row::new(Client::Rdkafka, "producer and consumer of a deleted topic get the error that it is unknown, and those of other topics continue");
+    let row = Row::new(
+        Client::Rdkafka,
+        "producer and consumer of a deleted topic get the error that it is unknown, and those of other topics continue",
+    );
     let broker = no_auto_creation();
     for topic in ["goes", "stays"] {
         create_topic(&broker, topic, 1).await;
@@ -201,7 +204,10 @@ async fn rdkafka_goes_on_when_its_topic_is_made_again() {
 
 #[tokio::test]
 async fn rskafka_gets_an_error_when_its_topic_is_deleted() {
-    let row = Row::new(Client::Rskafka, "producer and consumer of a deleted topic get the error that it is unknown, and those of other topics continue");
+    let row = Row::new(
+        Client::Rskafka,
+        "producer and consumer of a deleted topic get the error that it is unknown, and those of other topics continue",
+    );
     let broker = no_auto_creation();
     for topic in ["goes", "stays"] {
         create_topic(&broker, topic, 1).await;

@@ -3,14 +3,14 @@
 use std::time::{Duration, Instant};
 
 use klamm_harness::wire::Wire;
-use klamm_harness::{eventually, Node};
+use klamm_harness::{Node, eventually};
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode};
 use rdkafka::message::Message;
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
 use rdkafka::{Offset, TopicPartitionList};
 
-use crate::library::{consumer_at, next_event, rdkafka, WAIT};
+use crate::library::{WAIT, consumer_at, next_event, rdkafka};
 use crate::report::{Client, Row};
 
 const TOPIC: &str = "payments";

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use klamm::client::{ClientConfig, OffsetReset, ProducerConfig, ProducerRecord};
 use klamm::model::ErrorCode;
 use klamm_harness::batches;
-use klamm_harness::security::{create_user, Certificates};
+use klamm_harness::security::{Certificates, create_user};
 
 use super::state::at;
 use super::*;

@@ -1,7 +1,7 @@
 //! Groups whose offsets at the target aren't simply copies.
 
-use klamm::client::raw::Raw;
 use klamm::client::GroupOffsets;
+use klamm::client::raw::Raw;
 use klamm::model::LeaderEpoch;
 use klamm::protocol::offset_fetch;
 

@@ -8,11 +8,11 @@ use klamm::model::{Acl, AclFilter, Operation, Principal, Resource};
 use klamm_harness::binary;
 use klamm_harness::node::free_address;
 use klamm_harness::security::Certificates;
+use rdkafka::TopicPartitionList;
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::error::KafkaError;
 use rdkafka::message::{Header, Headers, Message, OwnedHeaders};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
-use rdkafka::TopicPartitionList;
 
 use super::broker::WITH_ACLS;
 use super::*;

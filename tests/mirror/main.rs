@@ -22,7 +22,7 @@ use klamm::protocol::list_offsets::LATEST_TIMESTAMP;
 use klamm_harness::binary::klamm;
 use klamm_harness::process::Process;
 use klamm_harness::wire::Wire;
-use klamm_harness::{eventually, Node, WAIT_MAX};
+use klamm_harness::{Node, WAIT_MAX, eventually};
 use serde_json::Value;
 
 /// Few partitions for the coordinators, and a compaction that starts at once.

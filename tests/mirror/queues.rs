@@ -132,10 +132,12 @@ fn a_partition_that_was_added_after_the_last_member_left_starts_at_its_first_rec
     );
     run(&pair.source, "topic alter jobs --partitions 2");
     let batch = klamm_harness::batches::timed(&[(klamm::model::Timestamp::now().0, "e")]);
-    assert!(wire(&pair.source)
-        .produce("jobs", 1, -1, batch)
-        .error_code
-        .is_ok());
+    assert!(
+        wire(&pair.source)
+            .produce("jobs", 1, -1, batch)
+            .error_code
+            .is_ok()
+    );
     pair.mirror("jobs").cut_over();
     let described: serde_json::Value =
         serde_json::from_str(&run(&pair.target, "queue describe jobs -o json")).unwrap();

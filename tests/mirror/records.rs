@@ -149,8 +149,8 @@ async fn the_target_follows_the_sources_start_even_beyond_its_own_end() {
 }
 
 #[tokio::test]
-async fn a_tombstone_that_the_mirror_has_missed_prevents_the_cut_over_until_the_topic_is_copied_again(
-) {
+async fn a_tombstone_that_the_mirror_has_missed_prevents_the_cut_over_until_the_topic_is_copied_again()
+ {
     let pair = Pair::start();
     let (source, target) = pair.clients().await;
     let configs = [

@@ -119,7 +119,11 @@ fn a_write_at_the_last_moment_leaves_the_registry_as_it_is() {
             }
             let (status, body) = http::get(registry, path);
             let length = body.len();
-            write!(stream, "HTTP/1.1 {status} -\r\nconnection: close\r\ncontent-length: {length}\r\n\r\n{body}").unwrap();
+            write!(
+                stream,
+                "HTTP/1.1 {status} -\r\nconnection: close\r\ncontent-length: {length}\r\n\r\n{body}"
+            )
+            .unwrap();
         }
     });
     let mirror = pair

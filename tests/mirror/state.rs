@@ -7,7 +7,7 @@ use klamm::model::{Acl, AclFilter, Operation, PatternType, Principal, Resource};
 use klamm_harness::http::{self, register_schema};
 use serde_json::json;
 
-use super::broker::{set_config, WITH_ACLS};
+use super::broker::{WITH_ACLS, set_config};
 use super::*;
 
 /// Waits until the function returns this value.

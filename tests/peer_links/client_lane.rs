@@ -6,7 +6,7 @@ use std::sync::Arc;
 use klamm::actors::peer::{ClientService, ClientSocket, PeerSettings};
 use klamm::client::node::NodeSocket;
 use klamm_harness::proxy::{Corruption, DIRECTIONS};
-use tokio::io::{copy, split, AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncReadExt, AsyncWriteExt, copy, split};
 
 use crate::harness::*;
 

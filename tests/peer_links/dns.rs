@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use klamm::actors::peer::{Down, PeerSettings};
 use klamm::transport::Resolver;
 
-use crate::harness::{down, run, settings, up, TestNode, ONE, TWO};
+use crate::harness::{ONE, TWO, TestNode, down, run, settings, up};
 
 /// Node 1, which knows node 2 by a name.
 fn one_with(resolver: Resolver, two: &TestNode) -> TestNode {

@@ -12,7 +12,7 @@ use klamm::model::BrokerId;
 use klamm::protocol::peer::{Kind, RefusalCode};
 use klamm_harness::proxy::{Corruption, Direction, Proxy};
 use klamm_transport::{ClientTls, ServerTls};
-use tokio::io::{copy_bidirectional, AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional};
 use tokio::net::tcp::{ReadHalf, WriteHalf};
 use tokio::net::{TcpListener, TcpStream};
 

@@ -14,8 +14,8 @@ use klamm::actors::peer::{
 use klamm::actors::service::Services;
 use klamm::actors::status::Registry;
 use klamm::model::{BrokerId, ClusterId, Incarnation};
-use klamm::protocol::peer::{CallError, Kind, PeerSecret, VERSIONS};
 use klamm::protocol::Segments;
+use klamm::protocol::peer::{CallError, Kind, PeerSecret, VERSIONS};
 use klamm::transport::Resolver;
 use klamm_harness::proxy::Proxy;
 use tokio::sync::{mpsc, watch};

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use klamm::actors::peer::{Down, LinkState, PushError};
 use klamm::protocol::peer::Kind;
-use klamm_harness::proxy::{Direction, DIRECTIONS};
+use klamm_harness::proxy::{DIRECTIONS, Direction};
 
 use crate::harness::*;
 
@@ -119,11 +119,12 @@ fn a_silent_peer_is_noticed_whichever_way_is_cut_and_healed_links_are_back() {
 fn the_peers_just_lost_include_one_that_is_ending() {
     run(async {
         let (one, _two, proxy) = through_a_proxy().await;
-        assert!(one
-            .peers
-            .just_lost(Instant::now().into(), TEST_TIMEOUT)
-            .await
-            .is_empty());
+        assert!(
+            one.peers
+                .just_lost(Instant::now().into(), TEST_TIMEOUT)
+                .await
+                .is_empty()
+        );
         proxy.cut(Direction::FromTarget);
         let asked = one.peers.just_lost(Instant::now().into(), TEST_TIMEOUT);
         let (lost, ()) = tokio::join!(asked, async { proxy.kill() });

@@ -9,8 +9,8 @@ use bytes::Bytes;
 use klamm::actors::peer::{
     PeerError, PeerIdentity, PeerService, PeerSettings, PushError, Received, Session,
 };
-use klamm::protocol::peer::{CallError, CallErrorCode, Kind};
 use klamm::protocol::Segments;
+use klamm::protocol::peer::{CallError, CallErrorCode, Kind};
 use klamm_harness::proxy::{Corruption, Direction};
 use tokio::sync::Semaphore;
 

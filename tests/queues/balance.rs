@@ -1,7 +1,7 @@
 //! The balancer spares leaders whose records are locked.
 
 use klamm::client::{AcknowledgeType, NewTopic, ProducerConfig, ProducerRecord};
-use klamm_harness::{eventually_async, Cluster, EAGER_BALANCER, NODES, WAIT_MAX};
+use klamm_harness::{Cluster, EAGER_BALANCER, NODES, WAIT_MAX, eventually_async};
 
 use crate::*;
 

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use klamm::client::{Client, ProducerConfig, ProducerRecord};
-use klamm::model::queue::AcknowledgeType::*;
 use klamm::model::BrokerId;
+use klamm::model::queue::AcknowledgeType::*;
 use klamm::protocol::{api_versions, metadata};
 use klamm_harness::network::{Cut, Network};
-use klamm_harness::wire::{greeting, Wire};
-use klamm_harness::{eventually, Cluster, WAIT_MAX};
+use klamm_harness::wire::{Wire, greeting};
+use klamm_harness::{Cluster, WAIT_MAX, eventually};
 
 use crate::*;
 
@@ -54,9 +54,10 @@ fn an_acknowledgement_that_is_repeated_after_its_timeout_is_confirmed_once_it_is
     let (mut member, mut wire) = (queue.join("a"), queue.broker.connect());
     queue.append(2);
     member.fetch(2);
-    assert!(wire
-        .inject("share_coordinator", "__share_group_state-0", "stall", 5_500)
-        .is_ok());
+    assert!(
+        wire.inject("share_coordinator", "__share_group_state-0", "stall", 5_500)
+            .is_ok()
+    );
     eventually("the coordinator answers", || {
         let code = member.try_acknowledge(1..=1, &[Accept as i8]);
         assert!(code.is_ok() || code == ErrorCode::RequestTimedOut, "{code}");
@@ -81,9 +82,11 @@ fn a_dead_letter_that_cannot_be_written_waits_even_through_a_crash() {
     eventually("it is finished", || {
         member.gets_nothing() && queue.described()["unfinished"] == 0
     });
-    assert!(queue
-        .run("consume dlq.workers -o json")
-        .contains("rejected"));
+    assert!(
+        queue
+            .run("consume dlq.workers -o json")
+            .contains("rejected")
+    );
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Start offsets, resets, and the names of groups.
 
-use klamm::model::queue::AcknowledgeType::*;
 use klamm::model::Offset;
+use klamm::model::queue::AcknowledgeType::*;
 use klamm::protocol::alter_share_group_offsets as alter;
 use klamm_harness::batches::batch;
 use klamm_harness::eventually;
@@ -33,10 +33,12 @@ fn only_an_empty_group_is_reset_or_deleted() {
     member.fetch(9);
     member.acknowledge(0..=4, Accept);
     assert_eq!(reset(&mut member, 2), ErrorCode::NonEmptyGroup);
-    assert!(queue
-        .try_run("group delete workers")
-        .unwrap_err()
-        .contains("NON_EMPTY_GROUP"));
+    assert!(
+        queue
+            .try_run("group delete workers")
+            .unwrap_err()
+            .contains("NON_EMPTY_GROUP")
+    );
     member.heartbeat(-1);
     assert_eq!(reset(&mut member, 2), ErrorCode::None);
     let mut member = queue.join("b");
@@ -58,14 +60,18 @@ fn a_name_belongs_to_one_kind_of_group_at_a_time() {
     assert_eq!(queue.described()["members"][0]["member_id"], "a");
     let mut member = queue.join("a");
     member.heartbeat(-1);
-    assert!(queue
-        .try_run(commit)
-        .unwrap_err()
-        .contains("is a share group"));
-    assert!(queue
-        .try_run("consume jobs -g workers")
-        .unwrap_err()
-        .contains("INCONSISTENT_GROUP_PROTOCOL"));
+    assert!(
+        queue
+            .try_run(commit)
+            .unwrap_err()
+            .contains("is a share group")
+    );
+    assert!(
+        queue
+            .try_run("consume jobs -g workers")
+            .unwrap_err()
+            .contains("INCONSISTENT_GROUP_PROTOCOL")
+    );
     queue.run("group delete workers");
     queue.run(commit);
     assert_eq!(member.heartbeat(0).error_code, ErrorCode::GroupIdNotFound);

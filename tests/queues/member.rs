@@ -10,7 +10,7 @@ use klamm::protocol::share_acknowledge::{
 };
 use klamm::protocol::{find_coordinator, share_fetch, share_group_heartbeat};
 use klamm_harness::wire::Wire;
-use klamm_harness::{batches, eventually, Broker};
+use klamm_harness::{Broker, batches, eventually};
 
 /// Offsets with their delivery count.
 pub type Acquired = Vec<(RangeInclusive<i64>, i16)>;

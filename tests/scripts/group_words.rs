@@ -3,7 +3,7 @@
 use klamm::engine::group::*;
 use klamm::model::ErrorCode;
 
-use crate::consumer_words::{show_assignment, show_subscription, Topics};
+use crate::consumer_words::{Topics, show_assignment, show_subscription};
 
 pub fn show(answer: &Answer, topics: &Topics) -> String {
     match answer {

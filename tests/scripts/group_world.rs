@@ -25,8 +25,8 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use crate::command_words::{pairs, Words};
-use crate::consumer_words::{assignment, subscription, Topics};
+use crate::command_words::{Words, pairs};
+use crate::consumer_words::{Topics, assignment, subscription};
 use crate::group_log::GroupLog;
 use crate::group_words::{show, show_record};
 use klamm::engine::coordinator::{Core, Effect, EffectOf};

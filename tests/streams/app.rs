@@ -11,7 +11,7 @@ use klamm_streams::{
 };
 use tempfile::TempDir;
 
-use crate::topics::{record, write, Reader};
+use crate::topics::{Reader, record, write};
 
 pub const SECOND: Duration = Duration::from_secs(1);
 

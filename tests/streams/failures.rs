@@ -4,7 +4,7 @@ use klamm::model::Offset;
 use klamm::record::Header;
 use klamm_streams::{Error, Topology};
 
-use crate::app::{counts, in_time, pipe, App};
+use crate::app::{App, counts, in_time, pipe};
 use crate::topics::{record, write};
 
 fn refusing_zero() -> Topology {

@@ -1,11 +1,11 @@
 //! Which records a task gets, and in which order.
 
-use klamm::client::{partition_of_key, ProducerConfig};
+use klamm::client::{ProducerConfig, partition_of_key};
 use klamm::protocol::list_offsets::LATEST_TIMESTAMP;
 use klamm::record::Header;
 use klamm_streams::{Timestamp, Topology};
 
-use crate::app::{counts, in_time, numbers, pipe, App};
+use crate::app::{App, counts, in_time, numbers, pipe};
 use crate::topics::{assert_same, record, write};
 
 #[tokio::test]

@@ -4,7 +4,7 @@ use klamm::client::partition_of_key;
 use klamm_streams::{Error, Instance, Topology, View};
 use tokio::runtime::Builder;
 
-use crate::app::{await_records, in_time, numbers, App, SECOND};
+use crate::app::{App, SECOND, await_records, in_time, numbers};
 
 fn counting() -> (Topology, View<String, u64>) {
     let topology = Topology::new();

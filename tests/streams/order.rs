@@ -3,8 +3,8 @@
 use klamm::client::ProducerConfig;
 use klamm_streams::{Timestamp, Topology};
 
-use crate::app::{await_records, in_time, numbers, App, SECOND};
-use crate::topics::{record, write, POLL_INTERVAL};
+use crate::app::{App, SECOND, await_records, in_time, numbers};
+use crate::topics::{POLL_INTERVAL, record, write};
 
 /// Each value is its record's time.
 fn merged() -> Topology {

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use klamm::client::{partition_of_key, ClientError};
+use klamm::client::{ClientError, partition_of_key};
 use klamm::model::Offset;
 use klamm_harness::WAIT_MAX;
 use klamm_streams::{Error, Table, Topology};
 
-use crate::app::{assert_mentions, counts, in_time, numbers, pipe, App, Numbers};
+use crate::app::{App, Numbers, assert_mentions, counts, in_time, numbers, pipe};
 use crate::topics::{record, write};
 
 type Rows = Table<String, u64>;

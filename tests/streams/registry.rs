@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use klamm::serdes::{NewSchema, RegistryClient, SchemaType};
-use klamm_harness::http::http_address;
 use klamm_harness::Setup;
+use klamm_harness::http::http_address;
 use klamm_streams::format::{Format, Registered, Text};
 use klamm_streams::{Timestamp, Topic, Topology};
 use serde::{Deserialize, Serialize};
 
-use crate::app::{await_records, numbers, App};
+use crate::app::{App, await_records, numbers};
 use crate::topics::{record, write};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -6,7 +6,7 @@ use klamm::protocol::list_offsets::LATEST_TIMESTAMP;
 use klamm_streams::{Processor, Scope, Timer, Timestamp, Topology, Windows};
 
 use crate::app::{
-    assert_mentions, await_records, counts, final_counts, in_time, numbers, pipe, App, SECOND,
+    App, SECOND, assert_mentions, await_records, counts, final_counts, in_time, numbers, pipe,
 };
 
 const CHANGELOG: &str = "app-counts-changelog";

@@ -7,7 +7,7 @@ use klamm::model::{Acl, Principal, Resource};
 use klamm_harness::security::Certificates;
 use klamm_streams::Client;
 
-use crate::app::{counts, in_time, pipe, App};
+use crate::app::{App, counts, in_time, pipe};
 
 const PASSWORD: &str = "correct-horse";
 

@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use klamm_streams::{Timestamp, Topology, Windows};
 
-use crate::app::{await_records, final_counts, pipe, App, SECOND};
+use crate::app::{App, SECOND, await_records, final_counts, pipe};
 use crate::topics::{assert_same, record, write};
 
 fn counts_by_value() -> Topology {

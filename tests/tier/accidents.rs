@@ -7,7 +7,7 @@ use klamm_harness::batches::batch;
 use klamm_harness::damage::Backup;
 
 use crate::brokers::{Brokers, SCRUBS};
-use crate::bucket::{name_of, Bucket};
+use crate::bucket::{Bucket, name_of};
 use crate::poll;
 use crate::topic::*;
 

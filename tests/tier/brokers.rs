@@ -13,8 +13,8 @@ use klamm_harness::wire::Wire;
 use klamm_harness::{Cluster, Connect, Node};
 use serde_json::json;
 
-use crate::topic::{old, Topic, START};
-use crate::{poll, Output, PROBLEMS};
+use crate::topic::{START, Topic, old};
+use crate::{Output, PROBLEMS, poll};
 
 pub const UPLOAD_INTERVAL: &str = "KLAMM__REMOTE__UPLOAD_INTERVAL_MS";
 pub const SCRUBS: (&str, &str) = ("KLAMM__REMOTE__SCRUB_INTERVAL_MS", "200");

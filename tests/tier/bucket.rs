@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 
 use klamm_harness::binary;
 use klamm_harness::damage::files_below;
-use rustix::fs::{renameat_with, RenameFlags, CWD};
+use rustix::fs::{CWD, RenameFlags, renameat_with};
 use tempfile::TempDir;
 
+use crate::Output;
 use crate::brokers::Brokers;
 use crate::topic::Topic;
-use crate::Output;
 
 pub const URL: &str = "KLAMM__REMOTE__URL";
 pub const KEY_FILE: &str = "KLAMM__REMOTE__BACKUP_KEY_FILE";

@@ -6,20 +6,20 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use klamm::model::Outcome::{Abort, Commit};
-use klamm::model::{Timestamp, OFFSETS_TOPIC};
+use klamm::model::{OFFSETS_TOPIC, Timestamp};
 use klamm::protocol::restore;
 use klamm_harness::connect::STRING_CONVERTER;
 use klamm_harness::damage::{Backup, Damage};
 use klamm_harness::raw_cluster::RawCluster;
 use klamm_harness::security::create_user;
 use klamm_harness::wire::Wire;
-use klamm_harness::{batches, http, Connect};
+use klamm_harness::{Connect, batches, http};
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::{ClientConfig, Message};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 use crate::brokers::{Brokers, UPLOAD_INTERVAL};
-use crate::bucket::{name_of, Bucket, KEY_FILE};
+use crate::bucket::{Bucket, KEY_FILE, name_of};
 use crate::poll;
 use crate::topic::*;
 

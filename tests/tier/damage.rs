@@ -4,9 +4,9 @@ use klamm::model::{BrokerId, ErrorCode, Timestamp};
 use klamm_harness::damage::{Backup, Damage};
 
 use crate::brokers::SCRUBS;
-use crate::bucket::{name_of, Bucket};
+use crate::bucket::{Bucket, name_of};
 use crate::topic::*;
-use crate::{poll, PROBLEMS};
+use crate::{PROBLEMS, poll};
 
 #[test]
 fn reads_fail_until_the_object_is_repaired() {

@@ -77,10 +77,12 @@ fn a_backlog_leaves_the_last_tenth_of_a_small_disk_to_other_topics() {
         };
         let refused = poll(write, |it| !it.error_code.is_ok());
         assert_eq!(refused.error_code, ErrorCode::KafkaStorageError);
-        assert!(refused
-            .error_message
-            .unwrap()
-            .contains("uploads to the bucket are failing"));
+        assert!(
+            refused
+                .error_message
+                .unwrap()
+                .contains("uploads to the bucket are failing")
+        );
         plain.write_recent(0..10);
         tiered.assert_has(0..end);
     });

@@ -3,8 +3,8 @@
 use std::fs;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
-use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::thread;
 
 use klamm::model::ErrorCode;
@@ -16,7 +16,7 @@ use crate::brokers::Brokers;
 use crate::bucket::{Bucket, KEY_FILE, URL};
 use crate::minio::Minio;
 use crate::topic::*;
-use crate::{poll, Output};
+use crate::{Output, poll};
 
 const SOURCE: &str = "KLAMM__REMOTE__CREDENTIALS";
 const FILE: &str = "KLAMM__REMOTE__CREDENTIALS_FILE";

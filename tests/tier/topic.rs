@@ -13,10 +13,10 @@ use klamm::protocol::offset_for_leader_epoch::{
 use klamm::protocol::produce;
 use klamm_harness::raw_cluster::{RawCluster, Role};
 use klamm_harness::requests::{
-    fetch_request, only_partition, only_result, produce_request, ACKS_ALL,
+    ACKS_ALL, fetch_request, only_partition, only_result, produce_request,
 };
 use klamm_harness::wire::Wire;
-use klamm_harness::{batches, Cluster};
+use klamm_harness::{Cluster, batches};
 use klamm_record::{BatchBuilder, Codec, ProducerStamp};
 
 use crate::poll;

@@ -9,8 +9,8 @@ use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer, ConsumerContext};
 use rdkafka::statistics::Statistics;
 use rdkafka::{ClientConfig, Offset, TopicPartitionList};
 
-use crate::report::{report, Threads, Waited};
-use crate::{Failure, Target, TIMEOUT};
+use crate::report::{Threads, Waited, report};
+use crate::{Failure, TIMEOUT, Target};
 
 /// How often librdkafka reports how long its requests took.
 const STATISTICS_MS: &str = "100";

@@ -6,15 +6,15 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use hdrhistogram::Histogram;
+use rdkafka::Offset;
 use rdkafka::client::ClientContext;
 use rdkafka::error::KafkaError;
 use rdkafka::producer::{BaseRecord, DeliveryResult, Producer, ProducerContext, ThreadedProducer};
 use rdkafka::types::RDKafkaErrorCode;
-use rdkafka::Offset;
 
 use crate::consume::{consumer, next};
-use crate::report::{histogram, report, Threads, Waited};
-use crate::{Failure, Target, TIMEOUT};
+use crate::report::{Threads, Waited, histogram, report};
+use crate::{Failure, TIMEOUT, Target};
 
 /// How long the producer waits for room in its own queue.
 const QUEUE_FULL_WAIT: Duration = Duration::from_micros(200);

@@ -9,12 +9,12 @@ use rdkafka::consumer::BaseConsumer;
 use rdkafka::producer::{BaseRecord, Producer, ThreadedProducer};
 use rdkafka::{Message, Offset};
 
-use crate::consume::{consumer, group_member, next, Requests};
+use crate::consume::{Requests, consumer, group_member, next};
 use crate::produce::{
-    payloads, producer, send, wait_until_due, Context, Deliveries, WARM_UP, WARM_UP_DIVISOR,
+    Context, Deliveries, WARM_UP, WARM_UP_DIVISOR, payloads, producer, send, wait_until_due,
 };
-use crate::report::{histogram, percentiles, report, Threads, Waited};
-use crate::{Failure, Target, TIMEOUT};
+use crate::report::{Threads, Waited, histogram, percentiles, report};
+use crate::{Failure, TIMEOUT, Target};
 
 /// How soon a group notices that the producers have finished.
 const POLL_TIMEOUT: Duration = Duration::from_millis(10);

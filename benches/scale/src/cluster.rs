@@ -11,7 +11,7 @@ use klamm_engine::metadata::{MetadataCommand, MetadataImage};
 use klamm_engine::supervision::Effect;
 use klamm_model::{BrokerId, PartitionId, Uptime};
 
-use crate::controller::{broker_id, Controller};
+use crate::controller::{Controller, broker_id};
 use crate::node::Node;
 
 const STEP_MS: i64 = 500;

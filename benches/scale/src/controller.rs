@@ -6,9 +6,9 @@ use std::sync::Arc;
 use klamm_engine::controller::{BrokerSessions, LeaderBalancer, Liveness};
 use klamm_engine::metadata::change::{Change, ChangeSettings, Decided};
 use klamm_engine::metadata::create_topics::{NewTopic, NewTopicDefaults};
-use klamm_engine::metadata::register_broker::{bootstrap_cluster, BrokerRegistration, PreviousRun};
+use klamm_engine::metadata::register_broker::{BrokerRegistration, PreviousRun, bootstrap_cluster};
 use klamm_engine::metadata::{
-    BrokerDefaults, Endpoint, MetadataCommand, MetadataImage, MetadataLimits, METADATA_VERSION,
+    BrokerDefaults, Endpoint, METADATA_VERSION, MetadataCommand, MetadataImage, MetadataLimits,
 };
 use klamm_model::{BrokerId, ClusterId, Incarnation, TopicId, Uptime};
 use uuid::Uuid;

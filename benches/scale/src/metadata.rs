@@ -7,7 +7,7 @@ use klamm_engine::metadata::change::Change;
 use klamm_model::{PartitionId, Uptime};
 use klamm_platform::platform;
 
-use crate::controller::{topic_id, Controller, TOPIC_PARTITIONS};
+use crate::controller::{Controller, TOPIC_PARTITIONS, topic_id};
 
 const CHANGES: usize = 10_000;
 

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use klamm_engine::balance::{Measure, Standing};
 
 use crate::cluster::{Cluster, Counts};
-use crate::controller::{broker_id, RACKS};
+use crate::controller::{RACKS, broker_id};
 
 pub const HEADINGS: &str = "| Phase | minutes | last change after, s | proposals | metadata, MB | comparisons | logs opened | moves | longest plan | controller's time | simulated in |\n|---|---|---|---|---|---|---|---|---|---|---|";
 

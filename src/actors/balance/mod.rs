@@ -9,15 +9,15 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use tokio::sync::Mutex;
-use tokio::time::{sleep, timeout_at, Instant};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::controller::ControllerHandle;
 use crate::peer::Handlers;
 use klamm_engine::balance::{BalanceSettings, Balancer, Cancellation, LoadReport, Move};
+use klamm_engine::metadata::MetadataImage;
 use klamm_engine::metadata::change::{Change, Intent};
 use klamm_engine::metadata::reassign::ReplicationFactor;
-use klamm_engine::metadata::MetadataImage;
-use klamm_model::{plural, BrokerId, PartitionId, Uptime, SHARE_STATE_TOPIC};
+use klamm_model::{BrokerId, PartitionId, SHARE_STATE_TOPIC, Uptime, plural};
 use klamm_protocol::peer::Kind;
 use klamm_raft::Leadership;
 

@@ -8,7 +8,7 @@ use crate::partition::{PartitionHandle, Partitions};
 use crate::status::State;
 use klamm_engine::balance::{Disk, LoadReport, PartitionLoad};
 use klamm_engine::supervision::Role;
-use klamm_model::{lock, PartitionId, Uptime};
+use klamm_model::{PartitionId, Uptime, lock};
 
 /// A disk with less room for records is reported as completely full, since the next push may not fit.
 const ROOM_BYTES_MIN: u64 = 2 << 20;

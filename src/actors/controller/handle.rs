@@ -6,18 +6,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actix::prelude::*;
-use tokio::sync::{watch, Mutex};
-use tokio::time::{sleep, timeout, timeout_at, Instant};
+use tokio::sync::{Mutex, watch};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::remote::change_remotely;
-use super::{Ask, ChangeError, Close, Controller, Work, MAILBOX_CAPACITY};
+use super::{Ask, ChangeError, Close, Controller, MAILBOX_CAPACITY, Work};
 use crate::exit_guard::ExitGuard;
 use crate::handle::{Handle, Unavailable};
 use crate::peer::{PeerHandle, Peers};
-use crate::status::{gauge, ActorStatus, Gauges, Kind, Registration, Registry};
+use crate::status::{ActorStatus, Gauges, Kind, Registration, Registry, gauge};
 use crate::supervisor::SupervisorHandle;
-use klamm_engine::metadata::change::{Change, ChangeSettings, Decided, Intent};
 use klamm_engine::metadata::MetadataImage;
+use klamm_engine::metadata::change::{Change, ChangeSettings, Decided, Intent};
 use klamm_model::{BrokerId, ErrorCode, PartitionId, Refusal};
 use klamm_raft::{Leadership, Raft};
 

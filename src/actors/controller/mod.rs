@@ -85,7 +85,7 @@ impl From<&ProposeError> for ChangeError {
     fn from(error: &ProposeError) -> ChangeError {
         let code = match error {
             ProposeError::NotLeader { .. } | ProposeError::VotersChanged => {
-                return ChangeError::NotActive
+                return ChangeError::NotActive;
             }
             ProposeError::Unknown => ErrorCode::RequestTimedOut,
             ProposeError::NoRoom => ErrorCode::KafkaStorageError,

@@ -9,8 +9,8 @@ use tokio::time::Instant;
 use super::handle::{ActiveController, ControllerHandle};
 use crate::peer::{PeerIdentity, PeerService};
 use klamm_model::{BrokerId, ErrorCode, Refusal};
-use klamm_protocol::peer::{CallError, CallErrorCode, Kind};
 use klamm_protocol::Segments;
+use klamm_protocol::peer::{CallError, CallErrorCode, Kind};
 use klamm_raft::{Quorum, Raft};
 
 /// Short, since the answer is about the present.

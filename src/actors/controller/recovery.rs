@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use tokio::time::{sleep, timeout, Instant};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::ControllerHandle;
 use klamm_engine::controller::{Recoveries, SURVEYS_MAX};
 use klamm_engine::metadata::change::{Change, Intent};
 use klamm_engine::metadata::elect_leaders::ElectionType;
 use klamm_engine::metadata::recover_partition::{LogReport, LossOfRecords, Survey};
-use klamm_model::{plural, BrokerId, ErrorCode, PartitionId, TopicPartition, Uptime};
+use klamm_model::{BrokerId, ErrorCode, PartitionId, TopicPartition, Uptime, plural};
 use klamm_protocol::peer::Kind;
 use klamm_raft::Leadership;
 

@@ -9,11 +9,11 @@ use tokio::sync::watch;
 
 use super::{ChangeError, ControllerHandle};
 use crate::peer::{PeerError, PeerHandle, PeerIdentity, PeerService};
-use klamm_engine::metadata::change::{Change, Decided, Intent};
 use klamm_engine::metadata::MetadataImage;
+use klamm_engine::metadata::change::{Change, Decided, Intent};
 use klamm_model::{ErrorCode, Refusal};
-use klamm_protocol::peer::{CallError, CallErrorCode, Kind};
 use klamm_protocol::Segments;
+use klamm_protocol::peer::{CallError, CallErrorCode, Kind};
 use klamm_raft::{ChangeRequest, ChangeResponse};
 
 /// Sends a change to another node's controller. Returns the decisions, and the version of an image that includes them.

@@ -12,10 +12,10 @@ use tokio::time::sleep;
 
 use super::{ChangeError, ControllerHandle};
 use crate::peer::{Down, LinkState, Peers};
-use klamm_engine::controller::{urgent_part, BrokerSessions, LeaderBalancer, Liveness};
+use klamm_engine::controller::{BrokerSessions, LeaderBalancer, Liveness, urgent_part};
 use klamm_engine::metadata::change::{Change, Decided, Intent};
 use klamm_engine::metadata::{BrokerEpoch, MetadataImage};
-use klamm_model::{plural, BrokerId, Incarnation, PartitionId, Uptime};
+use klamm_model::{BrokerId, Incarnation, PartitionId, Uptime, plural};
 use klamm_raft::Leadership;
 
 /// How soon a refused change is tried again.

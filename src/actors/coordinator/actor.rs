@@ -11,9 +11,9 @@ use super::writes::Write;
 use super::{Coordinators, HostedCore, Participants, Ticket};
 use crate::exit_guard::ExitGuard;
 use crate::partition::{PartitionHandle, Partitions};
-use crate::status::{values_in_words, ActorStatus, Gauges};
+use crate::status::{ActorStatus, Gauges, values_in_words};
 use klamm_engine::coordinator::{Effect, EffectOf, LoadedPartition, Markers};
-use klamm_model::{lock, ErrorCode, LeaderEpoch, Now, Refusal, Uptime};
+use klamm_model::{ErrorCode, LeaderEpoch, Now, Refusal, Uptime, lock};
 
 /// How often the gauges are updated.
 const GAUGES_INTERVAL: Duration = Duration::from_secs(1);

@@ -7,7 +7,7 @@ use std::time::Duration;
 use actix::{Actor, Context, Handler, Message};
 use arc_swap::ArcSwap;
 use futures_util::future::join_all;
-use tokio::sync::{oneshot, watch, Mutex, Notify};
+use tokio::sync::{Mutex, Notify, oneshot, watch};
 use tokio::time::timeout;
 
 use super::actor::{Ask, Coordinator, CoordinatorGauges};
@@ -152,7 +152,7 @@ impl<C: HostedCore> Coordinators<C> {
                 Some(entry) => match Accepts::<M>::post(&*entry.mailbox, message) {
                     Ok(()) => return Ok(()),
                     Err((_, Unavailable::Overloaded)) => {
-                        return Err(ErrorCode::CoordinatorNotAvailable)
+                        return Err(ErrorCode::CoordinatorNotAvailable);
                     }
                     Err((unsent, Unavailable::Absent | Unavailable::Lost)) => message = unsent,
                 },

@@ -1,13 +1,13 @@
 //! Starts and ends coordinators: one for each partition of the topic that this node leads, and for each leader epoch.
 //! One that has failed is replaced, after a growing delay if it keeps failing.
 
-use std::collections::{btree_map, BTreeMap};
+use std::collections::{BTreeMap, btree_map};
 use std::sync::Arc;
 use std::time::Duration;
 
 use actix::{Actor, ArbiterHandle};
 use tokio::sync::{mpsc, watch};
-use tokio::time::{sleep_until, Instant};
+use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
 use super::actor::{Close, CoordinatedPartition, Coordinator, CoordinatorGauges};

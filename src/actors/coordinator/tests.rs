@@ -12,9 +12,9 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use super::{CoordinatorHost, CoordinatorSettings};
-use crate::group_coordinator::{forget_deleted_topics, GroupCoordinators, GroupCore};
-use crate::partition::leader::tests::{dirty_log, empty_log, lead_by, RecordingSyncer, NODE};
+use crate::group_coordinator::{GroupCoordinators, GroupCore, forget_deleted_topics};
 use crate::partition::TransactionVerifier;
+use crate::partition::leader::tests::{NODE, RecordingSyncer, dirty_log, empty_log, lead_by};
 use crate::partition::{Directory, LocalTopic, PartitionHandle, Partitions, Update};
 use crate::status::{Kind, Registry};
 use klamm_engine::coordinator::{Markers, Transaction};
@@ -25,8 +25,8 @@ use klamm_engine::group::{
 use klamm_engine::metadata::{BrokerDefaults, MetadataCommand, MetadataImage, TopicConfig};
 use klamm_engine::replica::CommitRule;
 use klamm_engine::supervision::Assignment;
-use klamm_model::{BrokerId, ErrorCode, Incarnation, LeaderEpoch, Offset, TopicId, OFFSETS_TOPIC};
-use klamm_storage::fs::{create_dir_durably, FaultyFs};
+use klamm_model::{BrokerId, ErrorCode, Incarnation, LeaderEpoch, OFFSETS_TOPIC, Offset, TopicId};
+use klamm_storage::fs::{FaultyFs, create_dir_durably};
 use klamm_storage::log::{Log, LogConfig};
 use klamm_storage::syncer::{AbortProcess, SyncPool, Syncer};
 

@@ -8,9 +8,9 @@ use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 
 use super::findings::Repair;
-use super::{on_thread, Integrity};
-use klamm_engine::metadata::give_up_log::CorruptLog;
+use super::{Integrity, on_thread};
 use klamm_engine::metadata::Partition;
+use klamm_engine::metadata::give_up_log::CorruptLog;
 use klamm_engine::supervision::Verdict;
 use klamm_model::{BrokerId, Offset, PartitionId};
 use klamm_storage::log::{Excerpt, LogError, Source, Survey};

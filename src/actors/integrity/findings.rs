@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-use klamm_model::{lock, Offset, PartitionId, Timestamp};
+use klamm_model::{Offset, PartitionId, Timestamp, lock};
 use klamm_protocol::describe_integrity::{DAMAGED, DIVERGED};
 use klamm_storage::log::Patch;
 

@@ -13,8 +13,8 @@ use crate::peer::Handlers;
 use crate::status::State;
 use crate::supervisor::NodeResources;
 use klamm_model::{BrokerId, LeaderEpoch, Offset, PartitionId};
-use klamm_protocol::peer::Kind;
 use klamm_protocol::Records;
+use klamm_protocol::peer::Kind;
 use klamm_storage::log::{Excerpt, Known, LogError};
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use super::{on_thread, Integrity};
+use super::{Integrity, on_thread};
 use crate::peer::Handlers;
 use crate::service::{OnFailure, Services};
 use klamm_model::{PartitionId, Timestamp};

@@ -3,7 +3,7 @@
 use futures_util::future::join_all;
 
 use super::remote::Scanned;
-use super::{finding, Integrity};
+use super::{Integrity, finding};
 use klamm_model::{BrokerId, ErrorCode, Offset, Refusal};
 use klamm_protocol::describe_integrity::{DAMAGED, DIVERGED, LEADERLESS, UNCHECKED};
 use klamm_protocol::verify_log::{Request, Response};

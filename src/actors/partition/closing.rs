@@ -3,7 +3,7 @@
 
 use actix::prelude::*;
 
-use super::log_keeper::{refusal, run_blocking, LogActor, LogKeeper};
+use super::log_keeper::{LogActor, LogKeeper, refusal, run_blocking};
 use super::messages::{Closing, Rested};
 use klamm_model::Refusal;
 use klamm_storage::syncer::abort_if_fatal;

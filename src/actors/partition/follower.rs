@@ -11,7 +11,7 @@ use bytes::Bytes;
 use super::closing::{close, sleep};
 use super::isolation::readable_to;
 use super::log_epochs::LogEpochs;
-use super::log_keeper::{refusal, run_blocking, Cleaning, LogActor, LogKeeper, Synced};
+use super::log_keeper::{Cleaning, LogActor, LogKeeper, Synced, refusal, run_blocking};
 use super::messages::{
     Close, DescribeTail, ListProducers, Read, ReadFrom, ReadReply, Rested, Sleep, Update,
 };
@@ -27,7 +27,7 @@ use klamm_engine::metadata::change::Change;
 use klamm_engine::replica::{self, CommitRule, FollowerReplica, LogEnds, LogTail, PushOutcome};
 use klamm_engine::supervision::Assignment;
 use klamm_model::{LeaderEpoch, Offset, PartitionId, Refusal, Timestamp};
-use klamm_protocol::peer::{encode_body, Kind, ACKED_HIGH_WATERMARK_VERSION};
+use klamm_protocol::peer::{ACKED_HIGH_WATERMARK_VERSION, Kind, encode_body};
 use klamm_record::Batch;
 use klamm_storage::log::LogError;
 use klamm_storage::syncer::abort_if_fatal;
@@ -108,7 +108,7 @@ impl PartitionFollower {
         let batches = match Batch::parse_all(message.records.0) {
             Ok(batches) => batches,
             Err(error) => {
-                return log::error!("partition {name}: the leader sent an invalid batch: {error}")
+                return log::error!("partition {name}: the leader sent an invalid batch: {error}");
             }
         };
         let headers: Vec<_> = batches.iter().map(header).collect();
@@ -131,7 +131,9 @@ impl PartitionFollower {
                         (follower.gauges).expect_cut(truncate_at.unwrap_or(Offset::ZERO));
                     }
                     match restart_at {
-                        Some(offset) => follower.begin_anew(offset, message.seed, appending, context),
+                        Some(offset) => {
+                            follower.begin_anew(offset, message.seed, appending, context)
+                        }
                         None => follower.carry_out(appending, context),
                     }
                 };
@@ -148,9 +150,9 @@ impl PartitionFollower {
             PushOutcome::UnknownEpoch => log::debug!(
                 "partition {name}: ignoring records from a leader epoch that this node doesn't know yet"
             ),
-            PushOutcome::Malformed => log::error!(
-                "partition {name}: the leader sent batches that aren't contiguous"
-            ),
+            PushOutcome::Malformed => {
+                log::error!("partition {name}: the leader sent batches that aren't contiguous")
+            }
         }
     }
 
@@ -213,9 +215,13 @@ impl PartitionFollower {
     ) {
         let name = self.status.name();
         match self.keeper.tiering.is_on() {
-true => log::info!("partition {name}: copying the leader's log from offset {offset}; earlier records are in the bucket"),
-false => log::warn!("partition {name}: the leader has deleted or compacted records that this log lacks: resetting the log to offset {offset}"),
-}
+            true => log::info!(
+                "partition {name}: copying the leader's log from offset {offset}; earlier records are in the bucket"
+            ),
+            false => log::warn!(
+                "partition {name}: the leader has deleted or compacted records that this log lacks: resetting the log to offset {offset}"
+            ),
+        }
         let job = match self.keeper.log.begin_reset(offset, Timestamp::now()) {
             Ok(job) => job,
             Err(error) => return self.failed(&error, context),

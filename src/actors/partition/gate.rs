@@ -8,7 +8,7 @@ use std::sync::{Mutex, MutexGuard};
 use super::PartitionHandle;
 use crate::handle::Unavailable;
 use klamm_engine::supervision::{Asleep, Role};
-use klamm_model::{lock, PartitionEpoch};
+use klamm_model::{PartitionEpoch, lock};
 
 /// Sends a message to the replica, or refuses it for the given reason. It must not use the gate.
 pub(super) trait Delivery:

@@ -29,7 +29,7 @@ use klamm_model::{
 use klamm_storage::checkpoint::CheckpointJob;
 use klamm_storage::cleaner::{Cleaner, LogOwner, ReplaceReply};
 use klamm_storage::log::{CompactionOutcome, Log, LogError, RemovalJob, Replacement, SyncPoint};
-use klamm_storage::syncer::{abort_if_failed_sync, abort_if_fatal, Syncer};
+use klamm_storage::syncer::{Syncer, abort_if_failed_sync, abort_if_fatal};
 
 /// How soon a sync that couldn't begin is tried again when nothing is appended.
 const SYNC_RETRY_DELAY: Duration = Duration::from_secs(1);

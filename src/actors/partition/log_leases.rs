@@ -7,7 +7,7 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, Weak};
 
-use klamm_model::{lock, PartitionId};
+use klamm_model::{PartitionId, lock};
 
 /// To be locked while the log's directory is used.
 pub type LogLease = Arc<tokio::sync::Mutex<()>>;

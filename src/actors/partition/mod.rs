@@ -55,7 +55,7 @@ pub use planned_read::{
     AbortedTransactions, Batches, Delivery, FirstBatch, PlannedRead, ReadSource, ReadableBytes,
     VerifiedBatches, VerifiedRange,
 };
-pub use receiver::{follow_links, ReplicationReceiver};
+pub use receiver::{ReplicationReceiver, follow_links};
 pub use replica::PartitionGauges;
 pub use trace::{BatchTrace, Milestones};
 pub use traffic::{NodeTraffic, TrafficCounts};

@@ -6,8 +6,8 @@
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use super::messages::{Read, ReadFrom, ReadReply, Reader};
-use klamm_engine::replica::{check_epoch, Readers};
-use klamm_model::{lock, ErrorCode, Isolation, LeaderEpoch, LogSummary, Offset, Refusal};
+use klamm_engine::replica::{Readers, check_epoch};
+use klamm_model::{ErrorCode, Isolation, LeaderEpoch, LogSummary, Offset, Refusal, lock};
 use klamm_storage::log::Log;
 
 /// Shared by a partition's handle and its replica.
@@ -181,7 +181,7 @@ mod tests {
     use super::*;
     use klamm_model::{Marker, Outcome, ProducerIdentity, Timestamp, TransactionVersion};
     use klamm_record::{Batch, BatchBuilder, Codec, ProducerStamp};
-    use klamm_storage::fs::{create_dir_durably, FaultyFs};
+    use klamm_storage::fs::{FaultyFs, create_dir_durably};
     use klamm_storage::log::FirstBatch;
 
     fn read(offset: i64, epoch: i32, more: &Arc<Notify>) -> Read {

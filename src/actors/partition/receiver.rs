@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use futures_util::future::{join_all, pending, FutureExt};
+use futures_util::future::{FutureExt, join_all, pending};
 use tokio::sync::watch;
 
 use super::directory::Partitions;
 use crate::peer::{LinkState, PeerHandle, PeerReceiver, Peers, Received, Session};
 use crate::replication::{AckMessage, LinkEvent, PushMessage};
-use klamm_protocol::peer::{decode_body, Kind, Lane};
+use klamm_protocol::peer::{Kind, Lane, decode_body};
 
 /// Hands pushes to followers, and their replies to leaders.
 pub struct ReplicationReceiver {

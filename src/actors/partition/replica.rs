@@ -7,10 +7,10 @@ use super::read_watch::ReadWatch;
 use super::traffic::{Appended, NodeTraffic, Traffic, TrafficCounts};
 use crate::exit_guard::ExitGuard;
 use crate::log_limiter::LogLimiter;
-use crate::status::{gauge, ActorStatus, Gauges};
+use crate::status::{ActorStatus, Gauges, gauge};
 use klamm_engine::supervision::Asleep;
 use klamm_engine::tier::LocalLog;
-use klamm_model::{lock, BrokerId, LeaderEpoch, LogSummary, Offset, PartitionId, TopicId};
+use klamm_model::{BrokerId, LeaderEpoch, LogSummary, Offset, PartitionId, TopicId, lock};
 use klamm_storage::log::{Log, LogError};
 
 /// A replica's identity, and where it reports to.

@@ -1,6 +1,6 @@
 //! What the summary of a sleeping leader answers, exactly as the leader would. `None` means that it has to wake up.
 
-use super::leader::{found_at, NOTHING_FOUND};
+use super::leader::{NOTHING_FOUND, found_at};
 use super::messages::{EpochEnd, FindEpochEnd, FindOffset, ReadReply};
 use klamm_engine::replica::check_epoch;
 use klamm_model::{LeaderEpoch, LogSummary, Refusal, Timestamp};

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use std::time::Instant;
 
-use klamm_model::{lock, BrokerId, Offset};
+use klamm_model::{BrokerId, Offset, lock};
 
 /// Shared by the batch's ticket and the request that waits for it.
 #[derive(Default)]

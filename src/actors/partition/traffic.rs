@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, Weak};
 
-use klamm_model::{lock, TopicId};
+use klamm_model::{TopicId, lock};
 
 /// Counters that only grow, with the meaning of Kafka's `BrokerTopicMetrics`.
 #[derive(Default)]

@@ -5,7 +5,7 @@ use std::sync::Mutex;
 
 use tokio::sync::watch;
 
-use klamm_model::{lock, BrokerId, ClusterId, Incarnation};
+use klamm_model::{BrokerId, ClusterId, Incarnation, lock};
 use klamm_protocol::peer::{Refusal, RefusalCode};
 
 /// After the handshake, this refusal means that another process has the node's id, and that this one must give up.
@@ -60,7 +60,9 @@ impl Conflicts {
             first if first == theirs => Ok(()),
             first => Err(Refusal::new(
                 RefusalCode::ForeignCluster,
-                format!("the new node is joining cluster {first}, but its peer belongs to cluster {theirs}"),
+                format!(
+                    "the new node is joining cluster {first}, but its peer belongs to cluster {theirs}"
+                ),
             )),
         }
     }

@@ -15,10 +15,10 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
-use super::drive::{drive, send, Connection};
+use super::drive::{Connection, drive, send};
 use super::gauges::ConnectionGauges;
-use super::handshake::{accept, io_error, Established, HandshakeError, Opened};
-use super::hub::{stopping, Hub};
+use super::handshake::{Established, HandshakeError, Opened, accept, io_error};
+use super::hub::{Hub, stopping};
 use super::roster::Side;
 use super::session::Session;
 use super::tls::TlsRecords;
@@ -244,7 +244,7 @@ async fn serve(parts: Parts, guard: SessionGuard, hub: Arc<Hub>) {
     let socket = match TcpStream::from_std(parts.socket) {
         Ok(socket) => socket,
         Err(error) => {
-            return log::error!("can't use the {lane} connection from node {node}: {error}")
+            return log::error!("can't use the {lane} connection from node {node}: {error}");
         }
     };
     let sender = match node.0 {

@@ -11,12 +11,12 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use thiserror::Error;
-use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::TcpStream;
+use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::time::timeout;
 
 use super::handlers::{Handlers, PeerReceiver};
-use super::session::{NextWrite, Received, Session, CALLS_MAX};
+use super::session::{CALLS_MAX, NextWrite, Received, Session};
 use super::tls::TlsRecords;
 use klamm_model::lock;
 use klamm_protocol::frame::FRAME_LENGTH_BYTES;
@@ -24,7 +24,7 @@ use klamm_protocol::peer::{
     CallError, CallErrorCode, FrameReader, FrameWriter, Kind, Lane, Message, Outgoing,
     PeerFrameError, Refusal,
 };
-use klamm_protocol::{try_receive, Segments};
+use klamm_protocol::{Segments, try_receive};
 
 /// Requests of one kind on one control link that are handled at the same time. More are refused. A data link takes as
 /// many as its peer can send.

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use super::session::Session;
 use super::state::LinkState;
 use super::traffic::Traffic;
-use crate::status::{gauge, Gauges};
+use crate::status::{Gauges, gauge};
 use klamm_model::{lock, plural};
 
 /// Of a link that this node dials, through all of its connections.

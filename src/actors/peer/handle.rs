@@ -10,7 +10,7 @@ use actix::ArbiterHandle;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use thiserror::Error;
-use tokio::sync::{watch, Semaphore};
+use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 
 use super::connection::accept_all;
@@ -22,8 +22,8 @@ use super::state::{Down, LinkState};
 use super::{Conflicts, PeerSettings};
 use crate::service::{OnFailure, Services};
 use klamm_model::{BrokerId, ClusterId, PartitionId};
-use klamm_protocol::peer::{CallError, Kind, Lane};
 use klamm_protocol::Segments;
+use klamm_protocol::peer::{CallError, Kind, Lane};
 
 /// How long [`Peers::close`] waits for the peers.
 const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);

@@ -11,8 +11,8 @@ use tokio::sync::watch;
 use super::session::{Received, Session};
 use super::{ClientSocket, PeerIdentity};
 use klamm_model::{read_lock, write_lock};
-use klamm_protocol::peer::{CallError, Kind};
 use klamm_protocol::Segments;
+use klamm_protocol::peer::{CallError, Kind};
 
 /// Answers requests of one kind, several at the same time.
 #[async_trait]

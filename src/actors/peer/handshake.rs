@@ -16,9 +16,9 @@ use klamm_config::TlsMode;
 use klamm_model::{BrokerId, ClusterId, Incarnation};
 use klamm_protocol::frame::FrameError;
 use klamm_protocol::peer::{
-    decode_ready, decode_welcome, ready, split_handshake_frame, welcome, Challenge, FrameReader,
-    FrameWriter, HandshakeFrameError, Hello, Lane, PeerFrameError, PeerSecret, Proof, Refusal,
-    RefusalCode, SessionKeys, Transcript, CLIENT_CHECKSUMS_VERSION,
+    CLIENT_CHECKSUMS_VERSION, Challenge, FrameReader, FrameWriter, HandshakeFrameError, Hello,
+    Lane, PeerFrameError, PeerSecret, Proof, Refusal, RefusalCode, SessionKeys, Transcript,
+    decode_ready, decode_welcome, ready, split_handshake_frame, welcome,
 };
 use klamm_transport::Stream;
 

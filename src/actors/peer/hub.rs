@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use actix::ArbiterHandle;
 use arc_swap::ArcSwap;
-use tokio::sync::{watch, Notify};
+use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
@@ -18,9 +18,9 @@ use super::roster::{Roster, Side};
 use super::session::Session;
 use super::{PeerIdentity, PeerSettings};
 use crate::service::Services;
-use klamm_model::{lock, BrokerId, ClusterId, Incarnation};
-use klamm_protocol::peer::{Hello, Kind, Lane, Refusal, RefusalCode};
+use klamm_model::{BrokerId, ClusterId, Incarnation, lock};
 use klamm_protocol::Segments;
+use klamm_protocol::peer::{Hello, Kind, Lane, Refusal, RefusalCode};
 
 /// The settings, peers and sessions of a node.
 pub struct Hub {

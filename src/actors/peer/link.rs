@@ -11,26 +11,26 @@ use std::time::Duration;
 use actix::prelude::*;
 use arc_swap::ArcSwapOption;
 use tokio::net::TcpStream;
-use tokio::sync::{watch, Notify};
+use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::backoff::{Attempt, DialBackoff, REDIAL_INTERVAL_MAX};
 use super::conflicts::DUPLICATE;
-use super::drive::{drive, Ended};
+use super::drive::{Ended, drive};
 use super::gauges::LinkGauges;
-use super::handshake::{dial, io_error, tls_mismatch, Established, HandshakeError};
+use super::handshake::{Established, HandshakeError, dial, io_error, tls_mismatch};
 use super::hub::Hub;
 use super::roster::Side;
 use super::session::{PushError, Session};
-use super::state::{down_after, down_after_dialing, DialError, Down, LinkState};
+use super::state::{DialError, Down, LinkState, down_after, down_after_dialing};
 use crate::handle::Handle;
 use crate::socket::send_at_once;
 use crate::status::{ActorStatus, Kind, Registration};
 use klamm_config::TlsMode;
 use klamm_model::BrokerId;
-use klamm_protocol::peer::{Kind as MessageKind, Lane, DATA_LANES_VERSION};
 use klamm_protocol::Segments;
+use klamm_protocol::peer::{DATA_LANES_VERSION, Kind as MessageKind, Lane};
 use klamm_transport::{Resolved, Stream};
 
 /// Only faults are sent to the actor.

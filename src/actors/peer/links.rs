@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::hub::Hub;
 use super::link::Link;
 use klamm_model::{BrokerId, PartitionId};
-use klamm_protocol::peer::{Lane, DATA_LANES_VERSION};
+use klamm_protocol::peer::{DATA_LANES_VERSION, Lane};
 
 pub struct Links {
     pub control: Arc<Link>,

@@ -64,7 +64,9 @@ impl Roster {
         match self.connected(node) {
             Some(present) if self.nodes[&node].former.contains(&incarnation) => Err(Refusal::new(
                 RefusalCode::Superseded,
-                format!("node {node} is now another process: its incarnation is {present}, not {incarnation}"),
+                format!(
+                    "node {node} is now another process: its incarnation is {present}, not {incarnation}"
+                ),
             )),
             _ => Ok(()),
         }
@@ -137,8 +139,8 @@ impl Roster {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::peer::session::SessionLimits;
     use crate::peer::PeerIdentity;
+    use crate::peer::session::SessionLimits;
 
     const NODE: BrokerId = BrokerId(2);
 
@@ -183,14 +185,18 @@ mod tests {
         let [first, second] = [Incarnation::random(), Incarnation::random()];
         let dialed = session(first, Lane::Control);
         let accepted = session(first, Lane::Data);
-        assert!(roster
-            .add_session(Side::Dialer, &dialed)
-            .unwrap()
-            .is_empty());
-        assert!(roster
-            .add_session(Side::Acceptor, &accepted)
-            .unwrap()
-            .is_empty());
+        assert!(
+            roster
+                .add_session(Side::Dialer, &dialed)
+                .unwrap()
+                .is_empty()
+        );
+        assert!(
+            roster
+                .add_session(Side::Acceptor, &accepted)
+                .unwrap()
+                .is_empty()
+        );
         let replaced = roster.add_session(Side::Acceptor, &session(second, Lane::Control));
         assert_eq!(replaced.unwrap().len(), 2);
         let again = roster.check(NODE, first);
@@ -204,10 +210,12 @@ mod tests {
         let first = session(incarnation, Lane::Data);
         roster.add_session(Side::Acceptor, &first).unwrap();
         let control = session(incarnation, Lane::Control);
-        assert!(roster
-            .add_session(Side::Acceptor, &control)
-            .unwrap()
-            .is_empty());
+        assert!(
+            roster
+                .add_session(Side::Acceptor, &control)
+                .unwrap()
+                .is_empty()
+        );
         let replaced = roster.add_session(Side::Acceptor, &session(incarnation, Lane::Data));
         let replaced = replaced.unwrap();
         assert!(Arc::ptr_eq(&replaced[0], &first) && replaced.len() == 1);

@@ -10,14 +10,14 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use thiserror::Error;
-use tokio::sync::{oneshot, Notify};
+use tokio::sync::{Notify, oneshot};
 
-use super::traffic::Traffic;
 use super::PeerIdentity;
+use super::traffic::Traffic;
 use klamm_config::PEER_FRAME_BYTES_MAX;
 use klamm_model::lock;
-use klamm_protocol::peer::{CallError, Kind, Lane, Outgoing, Refusal};
 use klamm_protocol::Segments;
+use klamm_protocol::peer::{CallError, Kind, Lane, Outgoing, Refusal};
 
 /// Requests of one connection that wait for an answer.
 pub(super) const CALLS_MAX: usize = 1024;

@@ -12,9 +12,9 @@ use tokio::net::TcpStream;
 use tokio::task::yield_now;
 
 use klamm_config::TlsMode;
-use klamm_protocol::{try_receive, Pieces};
+use klamm_protocol::{Pieces, try_receive};
 use klamm_transport::{
-    begins_with_tls, flush_records, rustls, ClientTls, ServerTls, Stream, TlsError,
+    ClientTls, ServerTls, Stream, TlsError, begins_with_tls, flush_records, rustls,
 };
 
 /// TLS needs a name, though no certificate has it.

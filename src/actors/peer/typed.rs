@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use serde::de::DeserializeOwned;
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 
 use super::{Handlers, PeerError, PeerHandle, PeerIdentity, PeerService};
-use klamm_protocol::peer::{decode_body, encode_body, CallError, CallErrorCode, Kind};
 use klamm_protocol::Segments;
+use klamm_protocol::peer::{CallError, CallErrorCode, Kind, decode_body, encode_body};
 
 impl PeerHandle {
     /// Sends a request on the data link, and waits for its answer. After an error the node may have carried it out.

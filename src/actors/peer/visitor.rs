@@ -8,15 +8,15 @@ use bytes::Bytes;
 use tokio::time::timeout;
 use uuid::Uuid;
 
-use super::drive::{drive, Timing};
-use super::handshake::{dial, io_error, Established, HandshakeError, LocalIdentity};
+use super::drive::{Timing, drive};
+use super::handshake::{Established, HandshakeError, LocalIdentity, dial, io_error};
 use super::session::{Session, SessionLimits};
 use super::state::DialError;
 use super::{Handlers, LinkTls};
 use klamm_config::TlsMode;
 use klamm_model::{BrokerId, Incarnation};
-use klamm_protocol::peer::{Kind, Lane, PeerSecret, RefusalCode, VERSIONS};
 use klamm_protocol::Segments;
+use klamm_protocol::peer::{Kind, Lane, PeerSecret, RefusalCode, VERSIONS};
 use klamm_transport::{Resolver, Stream};
 
 /// For connecting, and again for the answer, which may need an election.
@@ -124,7 +124,9 @@ fn explain(error: &DialError) -> String {
         }
         DialError::Handshake(HandshakeError::Refused(_) | HandshakeError::RefusedByPeer(_)) => "",
         DialError::Connect(_, error) => {
-            return format!("{error}. Does that node run, and is its listeners.peer.bind this address? By default it is 127.0.0.1:7170");
+            return format!(
+                "{error}. Does that node run, and is its listeners.peer.bind this address? By default it is 127.0.0.1:7170"
+            );
         }
         _ => ". Is this the address of a running node's listeners.peer (port 7170 by default)?",
     };

@@ -7,17 +7,17 @@ use std::time::{Duration, Instant};
 
 use actix::prelude::*;
 use tokio::runtime::Handle;
-use tokio::sync::{watch, Notify};
+use tokio::sync::{Notify, watch};
 use tokio::time::sleep;
 
 use super::LeaderInbox;
-use klamm_engine::metadata::throttles::throttle_rates;
 use klamm_engine::metadata::MetadataImage;
+use klamm_engine::metadata::throttles::throttle_rates;
 use klamm_engine::replica::{
-    pause_after, CatchUpTurns, Reservation, Throttle, ThrottleRates, ThrottledPush,
-    CATCH_UP_PUSH_BYTES_MAX,
+    CATCH_UP_PUSH_BYTES_MAX, CatchUpTurns, Reservation, Throttle, ThrottleRates, ThrottledPush,
+    pause_after,
 };
-use klamm_model::{lock, BrokerId, Uptime};
+use klamm_model::{BrokerId, Uptime, lock};
 
 /// The leader that has asked for a turn gets it.
 #[derive(Message)]
@@ -226,7 +226,7 @@ pub async fn keep_throttles(
 
 #[cfg(test)]
 mod tests {
-    use tokio::sync::mpsc::{unbounded_channel, UnboundedSender};
+    use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
     use tokio::time::timeout;
 
     use super::*;
@@ -319,9 +319,11 @@ mod tests {
         next.used(10);
         drop(next);
         // The 10 bytes block the next one for 10 seconds.
-        assert!(timeout(Duration::from_millis(200), turns.recv())
-            .await
-            .is_err());
+        assert!(
+            timeout(Duration::from_millis(200), turns.recv())
+                .await
+                .is_err()
+        );
         catch_up
             .state()
             .throttle

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use actix::prelude::*;
 use actix::WeakRecipient;
+use actix::prelude::*;
 
 use crate::status::ActorStatus;
 

@@ -9,7 +9,7 @@ mod inbox;
 mod messages;
 mod replicator;
 
-pub use catch_up::{keep_throttles, CatchUp};
+pub use catch_up::{CatchUp, keep_throttles};
 pub use replicator::Replicator;
 
 pub(crate) use catch_up::{Turn, TurnGranted};

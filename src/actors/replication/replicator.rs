@@ -8,8 +8,8 @@ use async_trait::async_trait;
 use super::{CatchUp, LeaderInbox, PushMessage};
 use crate::peer::{Peers, PushError};
 use klamm_model::{BrokerId, PartitionId};
-use klamm_protocol::peer::{encode_body, Kind};
 use klamm_protocol::Segments;
+use klamm_protocol::peer::{Kind, encode_body};
 
 /// A change of the link to a follower's node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Message)]

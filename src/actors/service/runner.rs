@@ -1,7 +1,7 @@
 //! Runs one service: catches its panics, records its failures, and applies its policy.
 
-use std::future::{poll_fn, Future};
-use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::future::{Future, poll_fn};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::pin;
 use std::sync::{Arc, Mutex};
 use std::task::Poll;
@@ -9,13 +9,13 @@ use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
 use tokio::sync::watch;
-use tokio::time::{sleep, Instant};
+use tokio::time::{Instant, sleep};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use super::{OnFailure, Outcome, FAILED_AT_GAUGE};
+use super::{FAILED_AT_GAUGE, OnFailure, Outcome};
 use crate::exit_guard::panic_message;
 use crate::status::{ActorStatus, Gauges};
-use klamm_model::{lock, Backoff, Timestamp};
+use klamm_model::{Backoff, Timestamp, lock};
 
 const RESTART_BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(1));
 /// After a run of this length, a failure counts as the first.

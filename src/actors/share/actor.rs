@@ -14,13 +14,13 @@ use tokio::time::Instant;
 use super::delivery::Delivery;
 use super::demand::Order;
 use super::lease::Lease;
-use super::{no_locks, Key, Shares};
+use super::{Key, Shares, no_locks};
 use crate::handle::Handle;
 use crate::partition::PartitionHandle;
 use crate::status::{ActorStatus, Kind, NoGauges, Registration};
 use crate::tier::TieredLog;
 use klamm_engine::share::{Acknowledgements, Holder};
-use klamm_model::{lock, LeaderEpoch, Offset, Refusal, Uptime};
+use klamm_model::{LeaderEpoch, Offset, Refusal, Uptime, lock};
 use klamm_protocol::describe_share_group_offsets::Activity;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);

@@ -10,7 +10,7 @@ use tokio::sync::mpsc;
 use tokio::time::sleep;
 
 use super::actor::Place;
-use super::reading::{decoding, undecodable, Chunk};
+use super::reading::{Chunk, decoding, undecodable};
 use super::{Shares, WRITE_TIMEOUT};
 use crate::partition::{AppendItem, AppendKey, AppendResult, AppendTicket};
 use klamm_engine::metadata::change::Change;
@@ -19,8 +19,8 @@ use klamm_engine::replica::Acks;
 use klamm_engine::share::{Cause, DeadLetters};
 use klamm_model::queue::{DEAD_LETTER_HEADER_PREFIX, DELAY_HEADER, DELIVER_AT_HEADER};
 use klamm_model::{Backoff, ErrorCode, Offset, PartitionId, Refusal, Timestamp, TopicId, Uptime};
-use klamm_protocol::peer::Kind;
 use klamm_protocol::Records;
+use klamm_protocol::peer::Kind;
 use klamm_record::{Batch, BatchBuilder, Codec, Header, ProducerStamp, RecordError, RecordView};
 use klamm_remote::RECORDS_BYTES_MAX;
 
@@ -52,7 +52,10 @@ impl Place {
                 Err(refusal) => {
                     let delay = retries.next_delay();
                     if delay == RETRY_DELAY_MAX {
-                        log::error!("share-partition {} can't write dead letters, and keeps their records: {refusal}", self.status.name());
+                        log::error!(
+                            "share-partition {} can't write dead letters, and keeps their records: {refusal}",
+                            self.status.name()
+                        );
                     }
                     sleep(delay).await;
                 }

@@ -11,7 +11,7 @@ use std::time::Duration;
 use actix::fut::wrap_future;
 use actix::{ActorFuture, ActorFutureExt, AsyncContext, Context, SpawnHandle};
 use tokio::sync::Notify;
-use tokio::time::{sleep, sleep_until, Instant};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use super::actor::{Acknowledge, Confirmation, Place, ShareActor};
 use super::demand::{Familiarity, Filling, Order};
@@ -20,7 +20,7 @@ use super::reading::{Cache, Chunk, ScanRules};
 use super::store::{Write, Writer};
 use klamm_engine::share::{Counts, SharePartition};
 use klamm_model::queue::AcknowledgeType;
-use klamm_model::{lock, Now, Offset, Refusal, Uptime};
+use klamm_model::{Now, Offset, Refusal, Uptime, lock};
 
 /// While members fetch, the fence is checked at least this often. Without writes, nothing else would show a reset.
 const FENCE_CHECK_MS: i64 = 10_000;
@@ -189,7 +189,7 @@ impl Delivery {
                 Filling::NeedsRenewal => order.write_needed = self.writes_done + 1,
                 _ if self.is_reading => return,
                 Filling::NeedsBatch(offset, records) => {
-                    return self.reread(offset, records, context)
+                    return self.reread(offset, records, context);
                 }
                 Filling::Nothing => {
                     let next = self

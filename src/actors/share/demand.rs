@@ -8,13 +8,13 @@ use std::time::Duration;
 use actix::Message;
 use bytes::Bytes;
 use tokio::sync::Notify;
-use tokio::time::{timeout, Instant};
+use tokio::time::{Instant, timeout};
 
 use super::lease::Lease;
 use super::reading::Cache;
 use klamm_engine::share::{Acquired, Holder, SharePartition, Wanted};
-use klamm_model::{lock, Now, Offset, PartitionId, Refusal, Timestamp};
-use klamm_record::{filter, Batch, BatchHeader, Codec, Filtered, Retention};
+use klamm_model::{Now, Offset, PartitionId, Refusal, Timestamp, lock};
+use klamm_record::{Batch, BatchHeader, Codec, Filtered, Retention, filter};
 
 /// How long a fetch that asks not to wait still waits for its partitions to load and read.
 const LOOK_TIME_MAX: Duration = Duration::from_secs(1);

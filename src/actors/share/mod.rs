@@ -33,7 +33,7 @@ use std::future::Future;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use tokio::sync::{oneshot, watch, Semaphore};
+use tokio::sync::{Semaphore, oneshot, watch};
 use tokio::time::timeout;
 
 use crate::controller::ControllerHandle;
@@ -47,7 +47,7 @@ use actor::{Acknowledge, Release, ShareActor};
 use demand::Order;
 use klamm_engine::metadata::{BrokerDefaults, MetadataImage};
 use klamm_engine::share::{Acknowledgements, Counts, Holder};
-use klamm_model::{lock, BrokerId, ErrorCode, LeaderEpoch, PartitionId, Refusal};
+use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, PartitionId, Refusal, lock};
 
 pub use coordinators::StateCore;
 pub use demand::{Delivered, Demand, Familiarity};

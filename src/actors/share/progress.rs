@@ -8,8 +8,8 @@ use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
-use super::actor::Inspect;
 use super::Shares;
+use super::actor::Inspect;
 use crate::partition::FindOffset;
 use klamm_engine::share::{Answer, Operation, Summary};
 use klamm_model::{

@@ -10,12 +10,12 @@ use bytes::Bytes;
 use tokio::sync::{Notify, OwnedSemaphorePermit};
 use tokio::task::spawn_blocking;
 
-use super::actor::Place;
 use super::CACHE_BYTES;
+use super::actor::Place;
 use crate::partition::{AbortedTransactions, FirstBatch, Read, ReadFrom, Reader};
 use klamm_engine::metadata::TopicConfig;
 use klamm_engine::share::Scanned;
-use klamm_model::{lock, ErrorCode, Isolation, Offset, Refusal};
+use klamm_model::{ErrorCode, Isolation, Offset, Refusal, lock};
 use klamm_record::{Batch, BatchHeader, RecordError};
 use klamm_remote::RECORDS_BYTES_MAX;
 

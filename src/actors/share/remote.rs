@@ -5,13 +5,13 @@ use std::future::Future;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use serde::de::DeserializeOwned;
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 
 use super::{Shares, WRITE_TIMEOUT};
 use crate::peer::Handlers;
 use klamm_model::{BrokerId, ErrorCode};
-use klamm_protocol::peer::{encode_body, Kind};
+use klamm_protocol::peer::{Kind, encode_body};
 
 impl Shares {
     /// Answers the requests of other nodes from now on.

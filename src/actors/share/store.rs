@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use tokio::time::{sleep, Instant};
+use tokio::time::{Instant, sleep};
 
-use super::actor::Place;
 use super::WRITE_TIMEOUT;
+use super::actor::Place;
 use crate::partition::{EpochEnd, FindEpochEnd, FindOffset};
 use klamm_engine::metadata::{OffsetReset, ShareConfig};
 use klamm_engine::share::{Answer, EpochHistory, Fence, Operation, SharePartition, Span, Spans};
@@ -61,7 +61,7 @@ impl Place {
                 return Err(Refusal::new(
                     ErrorCode::UnknownServerError,
                     "the group hasn't assigned this partition",
-                ))
+                ));
             }
         };
         let claim = Operation::Claim {

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use actix::prelude::*;
 use tokio::sync::Semaphore;
 
-use super::events::{controller_exit_guard, Close};
+use super::events::{Close, controller_exit_guard};
 use super::sleep::Wake;
 use super::{
-    NodeResources, Supervisor, EXAMINATIONS_MAX, MAILBOX_CAPACITY, OPENS_MAX, REMOVALS_MAX,
+    EXAMINATIONS_MAX, MAILBOX_CAPACITY, NodeResources, OPENS_MAX, REMOVALS_MAX, Supervisor,
 };
 use crate::exit_guard::ExitGuard;
 use crate::handle::Handle;

@@ -10,7 +10,7 @@ use super::{NodeResources, Opening};
 use crate::partition::PartitionHandle;
 use klamm_engine::metadata::Partition;
 use klamm_engine::supervision::{Cleanup, IfLost, LastUser, OpenError};
-use klamm_model::{plural, Offset, PartitionId, Timestamp};
+use klamm_model::{Offset, PartitionId, Timestamp, plural};
 use klamm_storage::data_dir::DataDirError;
 use klamm_storage::lease::Lease;
 use klamm_storage::log::{Expected, Log, LogConfig, LogError, Patch, Shutdown};
@@ -123,7 +123,9 @@ fn apply(resources: &NodeResources, id: PartitionId, name: &str, patches: Vec<Pa
     for offsets in applied {
         resources.findings.record_repair(id);
         let (count, first) = (plural(offsets.end - offsets.start, "offset"), offsets.start);
-        log::warn!("partition {name}: repaired {count} from offset {first} on with copies from other replicas");
+        log::warn!(
+            "partition {name}: repaired {count} from offset {first} on with copies from other replicas"
+        );
     }
 }
 
@@ -166,7 +168,7 @@ pub(super) async fn settle_data(
                 log::error!("partition {name}: can't remove the deleted log, retrying: {error}");
             }
             Err(panic) => {
-                return log::error!("partition {name}: can't remove the deleted log: {panic}")
+                return log::error!("partition {name}: can't remove the deleted log: {panic}");
             }
         }
         actix_rt::time::sleep(REMOVAL_RETRY_DELAY).await;

@@ -28,7 +28,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actix::prelude::*;
-use tokio::sync::{oneshot, Semaphore};
+use tokio::sync::{Semaphore, oneshot};
 use tokio_util::sync::DropGuard;
 
 use crate::handle::Handle;
@@ -49,8 +49,8 @@ pub use handle::SupervisorHandle;
 pub use resources::{NodeResources, PartitionSettings};
 
 use events::{
-    controller_exit_guard, corruption_reporter, follow, replica_exit_guard, Opened, Released,
-    Settled,
+    Opened, Released, Settled, controller_exit_guard, corruption_reporter, follow,
+    replica_exit_guard,
 };
 use logs::{open_log, settle_data};
 use resources::log_config;

@@ -3,7 +3,7 @@
 use super::{NodeResources, Supervisor};
 use crate::partition::{HandleFactory, PartitionHandle};
 use klamm_engine::metadata::{MetadataImage, Topic};
-use klamm_engine::supervision::{has_moved_away, ExistingReplica};
+use klamm_engine::supervision::{ExistingReplica, has_moved_away};
 use klamm_model::PartitionId;
 use klamm_storage::replica_table::StoredLog;
 

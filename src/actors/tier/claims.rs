@@ -9,8 +9,8 @@ use std::time::Instant;
 use uuid::Uuid;
 
 use super::{Result, TierError, Tiers};
-use klamm_engine::metadata::remote::RemoteCommand;
 use klamm_engine::metadata::MetadataImage;
+use klamm_engine::metadata::remote::RemoteCommand;
 use klamm_engine::tier::Claim;
 use klamm_model::BrokerId;
 use klamm_remote::BucketError;

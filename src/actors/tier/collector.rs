@@ -7,14 +7,14 @@
 use std::collections::{BTreeSet, HashSet};
 use std::time::{Duration, Instant};
 
-use futures_util::{stream, StreamExt};
+use futures_util::{StreamExt, stream};
 use tokio::time::sleep;
 
 use super::status::Activity;
 use super::{Result, TierError, Tiers};
 use klamm_engine::metadata::remote::RemoteCommand;
 use klamm_engine::tier::{Purpose, RemoteLog};
-use klamm_model::{lock, PartitionId, Timestamp};
+use klamm_model::{PartitionId, Timestamp, lock};
 use klamm_remote::BucketError;
 
 const PARTITIONS_AT_ONCE: usize = 4;

@@ -18,7 +18,7 @@ use klamm_engine::replica::Acks;
 use klamm_engine::share::restored_share_state;
 use klamm_engine::tier::Manifest;
 use klamm_model::{
-    Marker, Offset, ProducerIdentity, Uptime, CONNECT_TOPIC, OFFSETS_TOPIC, SHARE_STATE_TOPIC,
+    CONNECT_TOPIC, Marker, OFFSETS_TOPIC, Offset, ProducerIdentity, SHARE_STATE_TOPIC, Uptime,
 };
 use klamm_record::{Batch, RecordError};
 use klamm_remote::{BucketError, Excerpt, RECORDS_BYTES_MAX};
@@ -38,7 +38,9 @@ impl Job<'_> {
             )) if is_own => {
                 let discarded = self.discard().await?;
                 let (name, end) = (self.replica.status().name(), self.local().end);
-                log::error!("partition {name}: the records from offset {end} on are lost, since the leader lacks them and {error}");
+                log::error!(
+                    "partition {name}: the records from offset {end} on are lost, since the leader lacks them and {error}"
+                );
                 Ok(discarded)
             }
             outcome => outcome,
@@ -96,7 +98,9 @@ impl Job<'_> {
         let common = survey.last_epoch.and_then(|it| backup.end_of_epoch(it));
         if let Some((_, first)) = common.filter(|(_, end)| *end < survey.log.end) {
             let (name, last) = (self.replica.status().name(), survey.log.end + -1);
-            log::error!("partition {name}: the unclean election has replaced at least the records at offsets {first} to {last} with the new leader's");
+            log::error!(
+                "partition {name}: the unclean election has replaced at least the records at offsets {first} to {last} with the new leader's"
+            );
         }
     }
 

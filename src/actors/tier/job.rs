@@ -3,14 +3,14 @@
 use futures_util::future::try_join_all;
 
 use super::status::Activity;
-use super::{Result, TierError, Tiers, RETRY_BACKOFF};
+use super::{RETRY_BACKOFF, Result, TierError, Tiers};
 use crate::partition::PartitionHandle;
 use klamm_engine::metadata::remote::RemoteCommand;
 use klamm_engine::tier::{
     LocalLog, Manifest, ManifestSummary, ObjectKind, ObjectName, Policy, Purpose, RemoteLog, Task,
 };
-use klamm_model::{lock, LeaderEpoch};
-use klamm_remote::{new_name, BucketError, Folder, Reader, RemotePartition};
+use klamm_model::{LeaderEpoch, lock};
+use klamm_remote::{BucketError, Folder, Reader, RemotePartition, new_name};
 
 /// How many restored objects are copied at once, and for one commit.
 const COPIES_AT_ONCE: usize = 4;

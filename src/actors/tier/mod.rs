@@ -49,7 +49,7 @@ use klamm_engine::metadata::change::Change;
 use klamm_engine::metadata::remote::RemoteCommand;
 use klamm_engine::metadata::{BrokerDefaults, MetadataImage};
 use klamm_model::{
-    lock, Backoff, ClusterId, ErrorCode, PartitionId, Refusal, Timestamp, TRANSACTIONS_TOPIC,
+    Backoff, ClusterId, ErrorCode, PartitionId, Refusal, TRANSACTIONS_TOPIC, Timestamp, lock,
 };
 use klamm_platform::platform;
 use klamm_remote::{Archive, BucketError, Reader};

@@ -6,9 +6,9 @@
 use tokio::time::sleep;
 
 use super::status::Activity;
-use super::{Result, TierError, Tiers, RETRY_BACKOFF};
-use klamm_engine::metadata::remote::RemoteCommand;
+use super::{RETRY_BACKOFF, Result, TierError, Tiers};
 use klamm_engine::metadata::VERSION_OF_TIERING;
+use klamm_engine::metadata::remote::RemoteCommand;
 
 use klamm_model::{ErrorCode, Refusal};
 use klamm_remote::BucketError;

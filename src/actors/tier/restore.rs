@@ -6,22 +6,22 @@
 
 use std::sync::Arc;
 
-use futures_util::{stream, StreamExt, TryStreamExt};
-use tokio::sync::{oneshot, Semaphore};
+use futures_util::{StreamExt, TryStreamExt, stream};
+use tokio::sync::{Semaphore, oneshot};
 
 use super::{Result, Tiers};
 use klamm_engine::metadata::change::{Change, Intent};
 use klamm_engine::metadata::create_topics::NewTopic;
-use klamm_engine::metadata::internal_topics::{is_audit_topic, InternalTopic};
+use klamm_engine::metadata::internal_topics::{InternalTopic, is_audit_topic};
 use klamm_engine::metadata::restore::RestoredTopic;
 use klamm_engine::metadata::{MetadataImage, Topic, TopicConfig};
 use klamm_engine::tier::{ManifestSummary, ObjectKind, Purpose};
 use klamm_model::{
-    plural, ErrorCode, PartitionId, Refusal, RetentionLimits, Timestamp, TopicId, OFFSETS_TOPIC,
-    SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC,
+    ErrorCode, OFFSETS_TOPIC, PartitionId, Refusal, RetentionLimits, SHARE_STATE_TOPIC,
+    TRANSACTIONS_TOPIC, Timestamp, TopicId, plural,
 };
 use klamm_protocol::restore::{Request, Response};
-use klamm_remote::{new_name, Backup};
+use klamm_remote::{Backup, new_name};
 
 /// A request ends with the topic that reaches this number, so that its client can show progress.
 const PARTITIONS_PER_REQUEST: usize = 500;
@@ -306,10 +306,16 @@ impl Restoration<'_> {
         let mut missing = Vec::new();
         for topic in original.topics().filter(|it| image.topic(it.id).is_none()) {
             let name = match topic.name.as_str() {
-                name if name == TRANSACTIONS_TOPIC || skipped.iter().any(|it| it == name) => continue,
+                name if name == TRANSACTIONS_TOPIC || skipped.iter().any(|it| it == name) => {
+                    continue;
+                }
                 name if image.topic_by_name(name).is_none() => name,
                 name if is_audit_topic(name, topic.id) => RESTORED_AUDIT_TOPIC,
-                name => return Err(invalid(format!("clients have already made this cluster create {name}: stop them, and delete that topic"))),
+                name => {
+                    return Err(invalid(format!(
+                        "clients have already made this cluster create {name}: stop them, and delete that topic"
+                    )));
+                }
             };
             missing.push((topic, image.topic_like(topic, name.into(), topic.id)));
         }

@@ -8,17 +8,17 @@ use std::time::Duration;
 
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use tokio::sync::Semaphore;
-use tokio::time::{sleep, sleep_until, Instant};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use super::job::{Job, Outcome};
 use super::snapshots::CHANGE_DELAY_MS;
 use super::status::Activity;
-use super::{Result, Tiers, RETRY_BACKOFF};
+use super::{RETRY_BACKOFF, Result, Tiers};
 use crate::partition::{LocalTopic, PartitionHandle};
 use crate::status::State;
 use klamm_engine::metadata::{MetadataImage, TopicConfig};
 use klamm_engine::tier::{Policy, Task};
-use klamm_model::{lock, Now, PartitionId, SettledClock, Timestamp, CONNECT_TOPIC, SCHEMAS_TOPIC};
+use klamm_model::{CONNECT_TOPIC, Now, PartitionId, SCHEMAS_TOPIC, SettledClock, Timestamp, lock};
 
 /// The partitions that use the store at the same time.
 const JOBS_MAX: usize = 32;

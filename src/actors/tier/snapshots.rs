@@ -3,15 +3,15 @@
 
 use std::sync::Arc;
 
-use tokio::time::{sleep, Instant};
+use tokio::time::{Instant, sleep};
 
 use super::status::Activity;
 use super::{Result, Tiers};
-use klamm_engine::metadata::remote::{RemoteCommand, Snapshot};
 use klamm_engine::metadata::MetadataImage;
+use klamm_engine::metadata::remote::{RemoteCommand, Snapshot};
 use klamm_engine::tier::ObjectKind;
-use klamm_model::{lock, LeaderEpoch, Timestamp};
-use klamm_remote::{new_name, Backup};
+use klamm_model::{LeaderEpoch, Timestamp, lock};
+use klamm_remote::{Backup, new_name};
 
 /// The least time between two snapshots, unless an operator asks: after a change of a topic or setting, and after any other.
 pub const CHANGE_DELAY_MS: u64 = 5_000;

@@ -8,7 +8,7 @@ use super::{Result, TierError, Tiers};
 use crate::log_limiter::LogLimiter;
 use crate::partition::{LocalTopic, PartitionHandle};
 use klamm_engine::metadata::MetadataImage;
-use klamm_model::{lock, ErrorCode, PartitionId, Timestamp};
+use klamm_model::{ErrorCode, PartitionId, Timestamp, lock};
 use klamm_protocol::describe_remote::{RemotePartition, Response};
 use klamm_remote::BucketError;
 
@@ -74,7 +74,7 @@ impl Problems {
                         | OffsetOutOfRange
                 ) =>
             {
-                return
+                return;
             }
             Err(TierError::Refused(it)) if it.code == KafkaStorageError => {
                 format!("{}: {}", activity.failure(), it.message)

@@ -8,7 +8,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use futures_util::future::{FutureExt, LocalBoxFuture};
-use tokio::time::{timeout, timeout_at, Instant};
+use tokio::time::{Instant, timeout, timeout_at};
 
 use super::status::Activity;
 use super::{Result, Tiers};

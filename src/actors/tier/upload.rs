@@ -4,17 +4,17 @@ use std::pin::pin;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use futures_util::{stream, TryStreamExt};
+use futures_util::{TryStreamExt, stream};
 use tokio::sync::{Semaphore, SemaphorePermit};
-use tokio::time::{sleep_until, Instant};
+use tokio::time::{Instant, sleep_until};
 
 use super::job::{Job, Outcome};
-use super::{storage_error, Result, TierError};
+use super::{Result, TierError, storage_error};
 use crate::partition::{FirstBatch, ReadStable, SurveyLog};
 use klamm_engine::tier::{Manifest, ObjectKind};
-use klamm_model::{lock, Offset};
+use klamm_model::{Offset, lock};
 use klamm_record::BatchHeader;
-use klamm_remote::{BucketError, ObjectBuilder, CHUNK_BYTES, OBJECT_BYTES};
+use klamm_remote::{BucketError, CHUNK_BYTES, OBJECT_BYTES, ObjectBuilder};
 
 /// How many objects of the full size a node has in memory.
 const OBJECTS_IN_MEMORY: usize = 3;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use tokio::sync::oneshot;
-use tokio::time::{sleep, timeout, Instant};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::Transactions;
 use crate::partition::{
@@ -14,7 +14,7 @@ use crate::partition::{
 };
 use klamm_engine::coordinator::Markers;
 use klamm_engine::metadata::MetadataImage;
-use klamm_model::{lock, BrokerId, ErrorCode, PartitionId, TopicPartition, Uptime, OFFSETS_TOPIC};
+use klamm_model::{BrokerId, ErrorCode, OFFSETS_TOPIC, PartitionId, TopicPartition, Uptime, lock};
 use klamm_protocol::peer::Kind;
 
 /// How long one attempt waits for a marker's commit.

@@ -18,7 +18,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use tokio::sync::{watch, Semaphore};
+use tokio::sync::{Semaphore, watch};
 
 use crate::controller::ControllerHandle;
 use crate::coordinator::{
@@ -31,7 +31,7 @@ use crate::service::Services;
 use klamm_engine::coordinator::{Location, Markers, Transaction};
 use klamm_engine::metadata::MetadataImage;
 use klamm_engine::transaction::{Answer, Request, TransactionShard, TransactionalId};
-use klamm_model::{BrokerId, ErrorCode, Refusal, TransactionVersion, TRANSACTIONS_TOPIC};
+use klamm_model::{BrokerId, ErrorCode, Refusal, TRANSACTIONS_TOPIC, TransactionVersion};
 
 /// How long a request waits for its coordinator's write, which may still be committed later.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(5);

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use serde::de::DeserializeOwned;
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 
 use super::verify::VerifyAnswer;
 use super::{Transactions, WRITE_TIMEOUT};

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
-use tokio::time::{sleep, Instant};
+use tokio::time::{Instant, sleep};
 
-use super::{locate, Transactions};
+use super::{Transactions, locate};
 use crate::partition::TransactionVerifier;
 use klamm_engine::coordinator::Location;
 use klamm_engine::metadata::MetadataImage;

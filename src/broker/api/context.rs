@@ -5,9 +5,9 @@ use std::sync::Arc;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
+use crate::ShareSessions;
 use crate::activity::Activity;
 use crate::produce::SchemaValidator;
-use crate::ShareSessions;
 use crate::{Checkers, FetchSessions, InternalTopics, ProducerIds};
 use klamm_actors::balance::Balancing;
 use klamm_actors::controller::ControllerHandle;

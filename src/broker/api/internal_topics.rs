@@ -9,7 +9,7 @@ use crate::topics::create_topics::await_leaders;
 use klamm_engine::metadata::change::Change;
 use klamm_engine::metadata::create_topics::NewTopic;
 use klamm_engine::metadata::internal_topics::{
-    InternalTopic, InternalTopicSettings, INTERNAL_TOPICS,
+    INTERNAL_TOPICS, InternalTopic, InternalTopicSettings,
 };
 use klamm_model::{ErrorCode, Refusal, TopicId};
 

@@ -32,7 +32,7 @@ mod transactions;
 
 pub use access::act_as::answer as act_as;
 pub use context::{ApiContext, ApiSettings, Cluster, Coordinators, Replicas};
-pub use dispatch::{answer, Answer};
+pub use dispatch::{Answer, answer};
 pub use internal_topics::InternalTopics;
 pub use queues::sessions::ShareSessions;
 pub use records::checkers::Checkers;
@@ -48,5 +48,5 @@ pub use klamm_security::{audit, authentication, authentication::ListenerSettings
 
 use changes::{change_partitions, change_valid};
 use errors::{invalid, with_error};
-use limits::{wait_time, SeenPartitions};
+use limits::{SeenPartitions, wait_time};
 use records::fetch_sessions::ConnectionFetchSession;

@@ -8,14 +8,13 @@ use crate::with_error;
 use klamm_model::{ErrorCode, Refusal};
 use klamm_protocol::api::Needs;
 use klamm_protocol::{
-    add_raft_voter, alter_client_quotas, alter_partition_reassignments, alter_replica_log_dirs,
-    alter_roles, alter_user_scram_credentials, create_acls, delete_acls, describe_acls,
-    describe_balance, describe_client_metrics, describe_client_quotas, describe_integrity,
-    describe_log_dirs, describe_quorum, describe_roles, describe_traces,
+    ApiKey, Request, Response, add_raft_voter, alter_client_quotas, alter_partition_reassignments,
+    alter_replica_log_dirs, alter_roles, alter_user_scram_credentials, create_acls, delete_acls,
+    describe_acls, describe_balance, describe_client_metrics, describe_client_quotas,
+    describe_integrity, describe_log_dirs, describe_quorum, describe_roles, describe_traces,
     describe_user_scram_credentials, inspect_actors, list_config_resources, list_denials,
     list_partition_reassignments, readmit_voter, remove_raft_voter, restore, revoke_tokens,
-    start_backup, unregister_broker, unregister_controller, update_features, verify_log, ApiKey,
-    Request, Response,
+    start_backup, unregister_broker, unregister_controller, update_features, verify_log,
 };
 
 /// The most parts of a response that repeat the message, which is much larger than a part of the request.

@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use klamm_actors::latency::BUCKETS;
 use klamm_protocol::ApiKey;
-use prometheus::{register_histogram_vec, Histogram, HistogramVec};
+use prometheus::{Histogram, HistogramVec, register_histogram_vec};
 
 static SECONDS: LazyLock<Option<HistogramVec>> = LazyLock::new(|| {
     register_histogram_vec!(

@@ -3,8 +3,8 @@
 use std::cell::{Cell, RefCell};
 use std::net::IpAddr;
 use std::rc::Rc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Instant;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -18,9 +18,9 @@ use crate::{ApiContext, ConnectionFetchSession};
 use klamm_engine::transaction::ConnectionId;
 use klamm_model::{Caller, Operation, Principal, Refusal, Resource, TransactionVersion};
 use klamm_protocol::{ApiKey, Encoding};
+use klamm_security::Guard;
 use klamm_security::authentication::{Identity, ListenerSettings};
 use klamm_security::quotas::{OverQuota, Throttle};
-use klamm_security::Guard;
 
 /// The maximum number of responses to a client that are being prepared or sent, except those to Produce and Fetch. One
 /// response, such as the metadata of all topics, can have a megabyte.

@@ -10,18 +10,18 @@ use std::time::Duration;
 use std::{fs, io};
 
 use tokio::sync::watch;
-use tokio::time::{timeout, Instant};
+use tokio::time::{Instant, timeout};
 
-use super::addresses::{in_metadata, Addresses};
-use super::links::Links;
-use super::membership::{has_other_nodes, JOIN_TIMEOUT};
 use super::NodeError;
+use super::addresses::{Addresses, in_metadata};
+use super::links::Links;
+use super::membership::{JOIN_TIMEOUT, has_other_nodes};
 use klamm_actors::peer::{Claim, Peers, REDIAL_INTERVAL_MAX};
 use klamm_actors::service::{OnFailure, Services};
 use klamm_config::Config;
 use klamm_model::{BrokerId, Incarnation};
 use klamm_raft::Raft;
-use klamm_storage::fs::{replace_file, RealFs};
+use klamm_storage::fs::{RealFs, replace_file};
 
 const REFUSAL_FILE: &str = "start-refused";
 /// Stored instead of the settings if changing them wouldn't help.
@@ -40,8 +40,7 @@ const MOVE_TIMEOUT: Duration = Duration::from_secs(15);
 /// The same once it has met another node that has moved.
 const JOINT_MOVE_TIMEOUT: Duration = Duration::from_secs(2);
 
-const RELOCATE: &str =
-    "If this is a copy of a cluster, or all its nodes have moved, run 'klamm cluster relocate' on \
+const RELOCATE: &str = "If this is a copy of a cluster, or all its nodes have moved, run 'klamm cluster relocate' on \
                         each of them";
 
 /// Watches one run of a node. Clones share the verdict.

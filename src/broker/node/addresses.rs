@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 use super::NodeError;
 use klamm_actors::peer::{LinkState, PeerHandle, Peers};
 use klamm_config::Config;
-use klamm_engine::metadata::voters::Voters;
 use klamm_engine::metadata::MetadataImage;
+use klamm_engine::metadata::voters::Voters;
 use klamm_model::BrokerId;
 use klamm_storage::data_dir::CheckedFile;
 

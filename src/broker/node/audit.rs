@@ -10,7 +10,7 @@ use tokio::time::timeout;
 use klamm_actors::service::{OnFailure, Services};
 use klamm_config::Config;
 use klamm_security::audit::{Audit, BacklogUpdate};
-use klamm_storage::fs::{read_if_there, replace_file, FileSystem, RealFs};
+use klamm_storage::fs::{FileSystem, RealFs, read_if_there, replace_file};
 
 const BACKLOG_FILE: &str = "audit-backlog";
 /// How long a node that stops waits for its events to be written.

@@ -5,7 +5,7 @@ use std::fmt::Display;
 use super::capacity::request_bytes_max;
 use super::listeners::KAFKA_LISTENER;
 use klamm_config::{
-    Config, Listener, MigrationPolicy, Protocol, TimestampType, TlsMode, FRAME_OVERHEAD_BYTES,
+    Config, FRAME_OVERHEAD_BYTES, Listener, MigrationPolicy, Protocol, TimestampType, TlsMode,
 };
 use klamm_engine::metadata::broker_configs::StaticConfig;
 use klamm_engine::metadata::{BrokerDefaults, ConfigKind, ConfigOrigin};
@@ -379,7 +379,9 @@ pub fn warn_of_overrides(configs: &BrokerDefaults) {
         let of_file = synonyms.find(|it| it.origin == ConfigOrigin::StaticBroker);
         if let Some(ignored) = of_file.filter(|it| it.value != entry.value) {
             let (name, value, ignored) = (entry.key.name, &entry.value, &ignored.value);
-            log::warn!("{name}={value} was set at run time, and overrides the config's {ignored} until `klamm config reset`");
+            log::warn!(
+                "{name}={value} was set at run time, and overrides the config's {ignored} until `klamm config reset`"
+            );
         }
     }
 }

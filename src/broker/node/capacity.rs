@@ -1,6 +1,6 @@
 //! The limits that follow from the machine, unless the config sets them.
 
-use rustix::process::{getrlimit, Resource};
+use rustix::process::{Resource, getrlimit};
 
 use klamm_config::{Config, DirectIo, Listeners};
 use klamm_engine::metadata::MetadataLimits;

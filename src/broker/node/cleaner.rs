@@ -21,13 +21,15 @@ pub fn start_cleaner(
     let settings_in = move |image: &MetadataImage| settings(&defaults.as_of(image, Some(node)));
     let started = Arc::new(Cleaner::start(settings_in(&images.borrow()))?);
     let cleaner = started.clone();
-    services.start("cleaner_configs", OnFailure::Restart, async move || loop {
-        let wanted = settings_in(&images.borrow_and_update());
-        if wanted != cleaner.settings() {
-            cleaner.configure(wanted)?;
-        }
-        if images.changed().await.is_err() {
-            return io::Result::Ok(());
+    services.start("cleaner_configs", OnFailure::Restart, async move || {
+        loop {
+            let wanted = settings_in(&images.borrow_and_update());
+            if wanted != cleaner.settings() {
+                cleaner.configure(wanted)?;
+            }
+            if images.changed().await.is_err() {
+                return io::Result::Ok(());
+            }
         }
     });
     Ok(started)

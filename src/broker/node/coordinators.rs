@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 
 use klamm_actors::coordinator::CoordinatorSettings;
-use klamm_actors::group_coordinator::{forget_deleted_topics, GroupCoordinators, GroupCore};
+use klamm_actors::group_coordinator::{GroupCoordinators, GroupCore, forget_deleted_topics};
 use klamm_actors::peer::Peers;
 use klamm_actors::service::{OnFailure, Services};
 use klamm_actors::share::{ShareResources, Shares, StateCore};

@@ -4,8 +4,8 @@
 //! replicas. Other nodes don't notice, because this one still answers them. So it closes its links, and the others continue
 //! as if the network to it were down. When the disk responds again, the node comes back.
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use actix::ArbiterHandle;

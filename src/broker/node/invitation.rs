@@ -9,13 +9,13 @@ use serde::{Deserialize, Serialize};
 
 use super::links::Links;
 use klamm_actors::controller::ControllerHandle;
-use klamm_actors::peer::{visit, PeerIdentity, PeerService};
-use klamm_config::{without_defaults, Config, Secret, Settings};
+use klamm_actors::peer::{PeerIdentity, PeerService, visit};
+use klamm_config::{Config, Secret, Settings, without_defaults};
 use klamm_engine::metadata::change::Change;
 use klamm_engine::metadata::{MetadataCommand, VERSION_OF_VOTER_CHANGES};
 use klamm_model::{BrokerId, ClusterId, ErrorCode, Refusal};
-use klamm_protocol::peer::{CallError, CallErrorCode, Kind, PeerSecret};
 use klamm_protocol::Segments;
+use klamm_protocol::peer::{CallError, CallErrorCode, Kind, PeerSecret};
 
 /// A node's answer to a new one. It is sent as JSON, like the settings in it.
 #[derive(Debug, Serialize, Deserialize)]

@@ -50,7 +50,7 @@ use klamm_services::NodeHandle;
 use klamm_web::Web;
 
 pub use error::NodeError;
-pub use invitation::{request_invitation, Invitation};
+pub use invitation::{Invitation, request_invitation};
 pub use klamm_engine::metadata::recover::Remains;
 pub use klamm_raft::OfflineCopy;
 pub use process::run;

@@ -13,14 +13,14 @@ use std::time::Duration;
 use actix::{Arbiter, ArbiterHandle};
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
-use tokio::time::{sleep_until, Instant};
+use tokio::time::{Instant, sleep_until};
 
-use super::addresses::{in_metadata, Configured, Saved};
-use super::versions::Versions;
 use super::NodeError;
+use super::addresses::{Configured, Saved, in_metadata};
+use super::versions::Versions;
 use klamm_actors::peer::{Handlers, PeerSettings, Peers};
 use klamm_actors::service::{OnFailure, Services};
-use klamm_config::{Config, Secret, GENERATED_SECRET_FILE};
+use klamm_config::{Config, GENERATED_SECRET_FILE, Secret};
 use klamm_engine::metadata::{Endpoint, NODE_LISTENER};
 use klamm_model::{ClusterId, Incarnation};
 use klamm_protocol::sasl::random_token;
@@ -135,44 +135,47 @@ impl Links {
         let (node, incarnation) = (config.node.id, self.incarnation);
         let (saved, mut leadership) = (self.start_saving(services), raft.leadership());
         let mut next_check = Instant::now() + SEED_PATIENCE;
-        services.start("link_addresses", OnFailure::Restart, async move || loop {
-            let image = images.borrow_and_update().clone();
-            // Without a leader the registrations may be out of date.
-            let is_led = *leadership.borrow_and_update() != Leadership::Follower { leader: None };
-            let registered = image
-                .brokers()
-                .filter(|_| is_led)
-                .map(|it| (it.id, it.incarnation));
-            peers.conflicts().set_registered(registered.collect());
-            let stored = in_metadata(&image, voters.borrow_and_update().as_deref());
-            let connected = announced.borrow_and_update().clone();
-            let mut next = saved.borrow().clone();
-            if image.has_registered(node, incarnation) {
-                next.defer_to(&stored);
-            }
-            let mut addresses = next.update(node, stored, connected);
-            saved.send_if_modified(|now| std::mem::replace(now, next) != *now);
-            configured.apply(&mut addresses);
-            for peer in peers
-                .all()
-                .iter()
-                .filter(|it| !addresses.contains_key(&it.node()))
-            {
-                peers.forget(peer.node()).await;
-            }
-            for (node, address) in addresses {
-                peers.introduce(node, address);
-            }
-            tokio::select! {
-                Ok(()) = images.changed() => {}
-                Ok(()) = voters.changed() => {}
-                Ok(()) = leadership.changed() => {}
-                Ok(()) = announced.changed() => {}
-                () = sleep_until(next_check), if configured.are_seeds => {
-                    next_check = Instant::now() + SEED_PATIENCE;
-                    configured.switch_unreachable(&peers);
+        services.start("link_addresses", OnFailure::Restart, async move || {
+            loop {
+                let image = images.borrow_and_update().clone();
+                // Without a leader the registrations may be out of date.
+                let is_led =
+                    *leadership.borrow_and_update() != Leadership::Follower { leader: None };
+                let registered = image
+                    .brokers()
+                    .filter(|_| is_led)
+                    .map(|it| (it.id, it.incarnation));
+                peers.conflicts().set_registered(registered.collect());
+                let stored = in_metadata(&image, voters.borrow_and_update().as_deref());
+                let connected = announced.borrow_and_update().clone();
+                let mut next = saved.borrow().clone();
+                if image.has_registered(node, incarnation) {
+                    next.defer_to(&stored);
                 }
-                else => return,
+                let mut addresses = next.update(node, stored, connected);
+                saved.send_if_modified(|now| std::mem::replace(now, next) != *now);
+                configured.apply(&mut addresses);
+                for peer in peers
+                    .all()
+                    .iter()
+                    .filter(|it| !addresses.contains_key(&it.node()))
+                {
+                    peers.forget(peer.node()).await;
+                }
+                for (node, address) in addresses {
+                    peers.introduce(node, address);
+                }
+                tokio::select! {
+                    Ok(()) = images.changed() => {}
+                    Ok(()) = voters.changed() => {}
+                    Ok(()) = leadership.changed() => {}
+                    Ok(()) = announced.changed() => {}
+                    () = sleep_until(next_check), if configured.are_seeds => {
+                        next_check = Instant::now() + SEED_PATIENCE;
+                        configured.switch_unreachable(&peers);
+                    }
+                    else => return,
+                }
             }
         });
     }

@@ -6,15 +6,15 @@ use std::time::Duration;
 
 use actix::ArbiterHandle;
 
+use super::NodeError;
 use super::capacity::{request_bytes_max, response_bytes_max};
 use super::security::Security;
-use super::NodeError;
 use klamm_actors::service::{OnFailure, Services};
 use klamm_api::ApiContext;
 use klamm_config as config;
 use klamm_engine::metadata::{Endpoint, NODE_LISTENER};
-use klamm_protocol::frame::FRAME_BYTES_MAX_INITIAL;
 use klamm_protocol::Encoding;
+use klamm_protocol::frame::FRAME_BYTES_MAX_INITIAL;
 use klamm_security::authentication::ListenerSettings;
 use klamm_server::{Budget, ConnectionLimits, Listener, ListenerLimits, ListenerTls, NodeListener};
 

@@ -6,25 +6,25 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use base64::prelude::{Engine, BASE64_URL_SAFE_NO_PAD};
+use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use bytes::Bytes;
 use tokio::sync::watch;
-use tokio::time::{sleep, timeout, timeout_at, Instant};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
+use super::NodeError;
 use super::links::Links;
 use super::settings::founders;
 use super::versions::Versions;
-use super::NodeError;
 use klamm_actors::controller::ControllerHandle;
 use klamm_actors::peer::{PeerIdentity, PeerService, RaftLinks};
 use klamm_actors::service::{OnFailure, Services};
 use klamm_config::{self as config, Config};
 use klamm_engine::metadata::change::Change;
-use klamm_engine::metadata::register_broker::{bootstrap_cluster, PreviousRun, LOST_LOGS_MAX};
+use klamm_engine::metadata::register_broker::{LOST_LOGS_MAX, PreviousRun, bootstrap_cluster};
 use klamm_engine::metadata::{BrokerEpoch, MetadataImage};
 use klamm_model::{BrokerId, ClusterId, Incarnation, PartitionId};
-use klamm_protocol::peer::{CallError, CallErrorCode, Kind};
 use klamm_protocol::Segments;
+use klamm_protocol::peer::{CallError, CallErrorCode, Kind};
 use klamm_raft::{Leadership, NoPeers, ProposeError, Raft, RaftRpc, RaftSettings, RaftTransport};
 use klamm_storage::data_dir::{DataDir, Identity, Registration};
 

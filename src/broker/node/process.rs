@@ -3,9 +3,9 @@
 use std::hint::black_box;
 use std::io;
 
-use tokio::signal::unix::{signal, Signal, SignalKind};
+use tokio::signal::unix::{Signal, SignalKind, signal};
 
-use super::{systemd, Node, NodeError, Versions};
+use super::{Node, NodeError, Versions, systemd};
 use klamm_actors::exit_guard::remember_panics;
 use klamm_actors::service::{OnFailure, Services};
 use klamm_actors::status::Registry;

@@ -8,11 +8,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::watch;
-use tokio::time::{sleep, timeout, Instant};
+use tokio::time::{Instant, sleep, timeout};
 
+use super::NodeError;
 use super::membership::JOIN_TIMEOUT;
 use super::versions::Versions;
-use super::NodeError;
 use klamm_actors::controller::ControllerHandle;
 use klamm_config::Config;
 use klamm_engine::metadata::change::{Change, Decided};

@@ -1,6 +1,6 @@
 //! Turns the config's keys about security into what listeners and requests use.
 
-use std::fs::{set_permissions, Permissions};
+use std::fs::{Permissions, set_permissions};
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use std::time::Duration;
 use actix::{Arbiter, ArbiterHandle};
 
 use super::process::runtime;
-use super::{certificate, token_issuer, NodeError};
+use super::{NodeError, certificate, token_issuer};
 use klamm_actors::service::Services;
 use klamm_client::Security as ClientSecurity;
 use klamm_config::{Config, ConfigError, TlsMode};
@@ -19,7 +19,7 @@ use klamm_security::authentication::AuthenticationSettings;
 use klamm_security::authorization::Authorizer;
 use klamm_server::ListenerTls;
 use klamm_storage::data_dir::DataDir;
-use klamm_storage::fs::{create_dir_durably, RealFs};
+use klamm_storage::fs::{RealFs, create_dir_durably};
 use klamm_transport::ServerTls;
 
 /// A node's security. It is checked before the data directory is opened, so that a mistake in it changes nothing.
@@ -70,9 +70,9 @@ pub fn authentication(config: &Config) -> Result<AuthenticationSettings, NodeErr
     check_open_listeners(config)?;
     for name in config.plaintext_password_listeners() {
         log::warn!(
-                "listener {name} accepts passwords without TLS (listeners.{name}.plain_without_tls): whoever can read \
+            "listener {name} accepts passwords without TLS (listeners.{name}.plain_without_tls): whoever can read \
                  its traffic can read them"
-            );
+        );
     }
     let security = &config.security;
     let mapping_rules = security.principal_mapping_rules.parse();

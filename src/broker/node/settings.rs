@@ -7,7 +7,7 @@ use super::capacity::{open_logs_max, partitions_max, tail_cache_bytes};
 use klamm_actors::partition::LogKeeperSettings;
 use klamm_actors::supervisor::PartitionSettings;
 use klamm_api::ApiSettings;
-use klamm_config::{Config, DirectIo, Evict, FlushPolicy, AUDIT_BATCH_BYTES_MAX};
+use klamm_config::{AUDIT_BATCH_BYTES_MAX, Config, DirectIo, Evict, FlushPolicy};
 use klamm_engine::balance::BalanceSettings;
 use klamm_engine::controller::Growth;
 use klamm_engine::metadata::change::ChangeSettings;

@@ -15,28 +15,28 @@ use super::coordinators::start_coordinators;
 use super::disk_watch::{DiskWatch, Probe};
 use super::invitation::InvitationService;
 use super::links::Links;
-use super::listeners::{node_listener, BoundListener};
+use super::listeners::{BoundListener, node_listener};
 use super::membership::{await_unfenced, previous_run, unless_faulty, watch_quorum};
 use super::metadata_start::MetadataStart;
 use super::process::runtime;
-use super::registration::{registration, Registrar};
-use super::security::{authorizer, protect_new_data, Security};
+use super::registration::{Registrar, registration};
+use super::security::{Security, authorizer, protect_new_data};
 use super::settings::{
     api_settings, balance_settings, change_settings, growth, internal_topic_settings,
     partition_settings,
 };
 use super::stray_logs::remove_stray_logs;
-use super::{audit, integrity, local_client, Node, NodeError, Versions};
+use super::{Node, NodeError, Versions, audit, integrity, local_client};
 use klamm_actors::balance::{Balancing, LoadReporter};
 use klamm_actors::controller::{
-    keep_growing, keep_recovering, keep_sessions, ChangeService, ControllerHandle, QuorumService,
+    ChangeService, ControllerHandle, QuorumService, keep_growing, keep_recovering, keep_sessions,
 };
 use klamm_actors::log_dir::LogDir;
 use klamm_actors::partition::{
-    follow_links, LogLeases, LogWorkers, Partitions, ReplicationReceiver,
+    LogLeases, LogWorkers, Partitions, ReplicationReceiver, follow_links,
 };
 use klamm_actors::peer::Peers;
-use klamm_actors::replication::{keep_throttles, Replicator};
+use klamm_actors::replication::{Replicator, keep_throttles};
 use klamm_actors::service::{OnFailure, Services};
 use klamm_actors::supervisor::{NodeResources, SupervisorHandle};
 use klamm_actors::tier::{TierSetup, Tiers};
@@ -44,9 +44,9 @@ use klamm_api::{
     ApiContext, Checkers, Cluster, Coordinators, InternalTopics, ProducerIds, Replicas,
 };
 use klamm_config::Config;
+use klamm_engine::metadata::BrokerDefaults;
 use klamm_engine::metadata::change::ChangeSettings;
 use klamm_engine::metadata::register_broker::PreviousRun;
-use klamm_engine::metadata::BrokerDefaults;
 use klamm_model::{ClusterId, Incarnation, PartitionId, Uptime};
 use klamm_protocol::peer::Kind;
 use klamm_raft::Raft;

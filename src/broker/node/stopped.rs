@@ -10,12 +10,12 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
+use super::NodeError;
 use super::accidents::AccidentGuard;
-use super::addresses::{in_metadata, Addresses, Saved};
+use super::addresses::{Addresses, Saved, in_metadata};
 use super::broker_settings::broker_defaults;
 use super::links::endpoint;
 use super::settings::change_settings;
-use super::NodeError;
 use klamm_config::{ClusterNodes, Config};
 use klamm_engine::metadata::recover::recover;
 use klamm_engine::metadata::voters::Voter;

@@ -10,7 +10,7 @@ use ureq::{Agent, Proxy};
 
 use klamm_config::{ConfigError, OAuth};
 use klamm_security::authentication::{IssuerSettings, KeySet, KeySource};
-use klamm_transport::{http_agent, ClientTls, LOOKUP_TIMEOUT};
+use klamm_transport::{ClientTls, LOOKUP_TIMEOUT, http_agent};
 
 /// For each step of a request except DNS, which has its own limit.
 const STEP_TIMEOUT: Duration = Duration::from_secs(5);

@@ -27,21 +27,21 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
-use serde_json::{json, Value};
-use tokio::sync::{watch, Notify};
+use serde_json::{Value, json};
+use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
 
-use klamm_model::{lock, BrokerId, Caller, Operation, Principal, Resource, Timestamp};
+use klamm_model::{BrokerId, Caller, Operation, Principal, Resource, Timestamp, lock};
 
 pub use backlog::BacklogUpdate;
 pub use changes::{ChangeEvent, Outcome, PendingChanges};
-pub use event::{text, ITEMS_MAX};
+pub use event::{ITEMS_MAX, text};
 pub use queue::Class;
 
 pub(crate) use accesses::SeenTopics;
 
 use accesses::Accesses;
-use event::{cut, Event};
+use event::{Event, cut};
 use queue::Queue;
 use repeats::Repeats;
 

@@ -18,7 +18,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::{watch, Mutex};
+use tokio::sync::{Mutex, watch};
 use tokio::time::sleep;
 
 use klamm_engine::access::Access;
@@ -33,7 +33,7 @@ pub use issuer::{IssuerSettings, KeySource};
 pub use key_set::KeySet;
 pub use login::{ListenerSettings, Login, Progress, TlsSession};
 pub use mapping::MappingRules;
-pub use own_tokens::{random_key, Claims};
+pub use own_tokens::{Claims, random_key};
 pub use tokens::TokenError;
 
 use issuer::Issuer;

@@ -20,9 +20,9 @@ use klamm_model::{Authorization, Caller, ErrorCode, Operation, Refusal, Resource
 pub use decisions::Decisions;
 pub use denials::Denial;
 
-use crate::audit::Audit;
 #[cfg(doc)]
 use crate::Guard;
+use crate::audit::Audit;
 use denials::Denials;
 
 /// The settings of authorization, and the denials of this broker.

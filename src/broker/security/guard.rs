@@ -4,14 +4,14 @@ use std::net::IpAddr;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use crate::Security;
 use crate::audit::{ChangeEvent, PendingChanges, SeenTopics};
 use crate::authentication::Identity;
-use crate::authorization::{message, Decisions};
-use crate::Security;
+use crate::authorization::{Decisions, message};
 use klamm_engine::group::Viewer;
 use klamm_model::Operation::{Alter, AlterConfigs, Create, Delete, Write};
 use klamm_model::{
-    Caller, ErrorCode, Operation, Refusal, Resource, ResourceType, TopicId, TopicName, SQL_PREFIX,
+    Caller, ErrorCode, Operation, Refusal, Resource, ResourceType, SQL_PREFIX, TopicId, TopicName,
 };
 
 /// What the transactional ids of connectors begin with. Whoever uses one can end a source's transaction, so that takes the

@@ -19,7 +19,7 @@ use klamm_engine::access::Access;
 use klamm_engine::metadata::MetadataImage;
 use klamm_model::ClusterId;
 
-pub use guard::{Guard, CONNECTOR_TRANSACTION_PREFIX};
+pub use guard::{CONNECTOR_TRANSACTION_PREFIX, Guard};
 
 use audit::Audit;
 use authentication::{AuthenticationSettings, Authenticator};

@@ -10,7 +10,7 @@ mod mutations;
 mod throttle;
 
 pub use buckets::{QuotaBuckets, Throttled};
-pub use connections::{admit_connection, Admission};
+pub use connections::{Admission, admit_connection};
 pub use fetches::{FetchQuota, FetchTurn};
 pub use mutations::{Mutation, MutationCharge, OverQuota};
 pub use throttle::Throttle;

@@ -23,8 +23,8 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::rc::Rc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Instant;
 
 use actix::prelude::*;
@@ -40,12 +40,12 @@ use super::silent::SilentGuard;
 use super::warnings::explain;
 use super::writer::{Outbox, Outgoing};
 use klamm_actors::partition::AppendReplies;
-use klamm_actors::status::{gauge, ActorStatus, Gauges, Registration};
+use klamm_actors::status::{ActorStatus, Gauges, Registration, gauge};
 use klamm_api::produce::{Appends, PendingProduce, RequestAppends};
 use klamm_api::request_times::answered;
 use klamm_api::response_memory::ResponseHold;
 use klamm_api::{self as api, ApiContext, Session};
-use klamm_protocol::{produce, Decoded, Encoding, Refused, Request, Response, Segments};
+use klamm_protocol::{Decoded, Encoding, Refused, Request, Response, Segments, produce};
 use klamm_security::authentication::Login;
 use klamm_security::quotas::Throttle;
 

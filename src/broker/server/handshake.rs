@@ -14,9 +14,9 @@ use super::listener::{Accepted, ListenerState};
 use super::reader::UNAUTHENTICATED_FRAME_BYTES_MAX;
 use super::socket::TcpSocket;
 use klamm_model::{ErrorCode, Refusal};
-use klamm_protocol::{split_frame, Encoding};
+use klamm_protocol::{Encoding, split_frame};
 use klamm_security::authentication::TlsSession;
-use klamm_transport::{begins_with_tls, explain, ServerTls, Stream};
+use klamm_transport::{ServerTls, Stream, begins_with_tls, explain};
 
 /// A listener's TLS.
 #[derive(Clone)]
@@ -38,7 +38,9 @@ enum Failure {
     Slow,
     #[error("the TLS handshake failed: {}", explain(.0))]
     Handshake(io::Error),
-    #[error("the client sent plaintext, but listener {0} requires TLS (security.protocol=SSL or SASL_SSL; klamm --tls-ca)")]
+    #[error(
+        "the client sent plaintext, but listener {0} requires TLS (security.protocol=SSL or SASL_SSL; klamm --tls-ca)"
+    )]
     Plaintext(&'static str),
 }
 

@@ -20,9 +20,9 @@ use super::socket::{Socket, TcpSocket};
 use super::warnings::Warnings;
 use klamm_actors::socket::send_at_once;
 use klamm_api::ApiContext;
-use klamm_model::{lock, Principal};
+use klamm_model::{Principal, lock};
 use klamm_security::authentication::{ListenerSettings, TlsSession};
-use klamm_security::quotas::{admit_connection, Admission};
+use klamm_security::quotas::{Admission, admit_connection};
 
 /// The delay after a failure to accept, since the usual reason, a lack of descriptors, doesn't end at once.
 const ACCEPT_BACK_OFF: Duration = Duration::from_millis(100);

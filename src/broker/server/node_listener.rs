@@ -10,7 +10,7 @@ use actix::ArbiterHandle;
 use tokio::sync::Semaphore;
 
 use super::budget::Budget;
-use super::listener::{all_closed, Accepted, ConnectionPermit, ListenerState};
+use super::listener::{Accepted, ConnectionPermit, ListenerState, all_closed};
 use super::reader::ConnectionLimits;
 use super::socket::{Socket, TcpSocket};
 use klamm_actors::peer::{ClientService, ClientSocket};

@@ -17,12 +17,12 @@ use bytes::{Bytes, BytesMut};
 use futures_util::stream::{self, Stream};
 use thiserror::Error;
 use tokio::sync::Semaphore;
-use tokio::time::{timeout_at, Instant};
+use tokio::time::{Instant, timeout_at};
 
 use super::budget::{Reservation, UNBUDGETED_BYTES};
 use super::silent::SilentGuard;
 use super::socket::SocketReader;
-use klamm_protocol::frame::{split_frame, FrameError, FRAME_LENGTH_BYTES};
+use klamm_protocol::frame::{FRAME_LENGTH_BYTES, FrameError, split_frame};
 use klamm_security::quotas::Throttle;
 
 /// The minimum and maximum size of a read, beside the rest of a large frame. The size grows while reads fill the

@@ -8,7 +8,7 @@ use std::rc::Rc;
 
 use bytes::BytesMut;
 use tokio::io::{AsyncWriteExt, Interest};
-use tokio::net::{tcp, unix, TcpStream, UnixStream};
+use tokio::net::{TcpStream, UnixStream, tcp, unix};
 
 use klamm_actors::peer::Checksummed;
 use klamm_platform::platform;

@@ -63,7 +63,9 @@ pub fn explain(error: &FrameError, listener: &str, frame_bytes_max: usize) -> St
             )
         }
         FrameError::TooLarge { length, bytes_max } => {
-            format!("a request has {length} bytes, but listeners.{listener}.frame_bytes_max is {bytes_max}")
+            format!(
+                "a request has {length} bytes, but listeners.{listener}.frame_bytes_max is {bytes_max}"
+            )
         }
         FrameError::Foreign("TLS") => format!("{error}: listeners.{listener}.tls is \"off\""),
         _ => error.to_string(),

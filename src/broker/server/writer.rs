@@ -20,7 +20,7 @@ use bytes::BytesMut;
 use thiserror::Error;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
 use tokio::sync::{Semaphore, SemaphorePermit};
-use tokio::time::{sleep, sleep_until, Instant};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use super::listener::{ConnectionPermit, ListenerState};
 use super::reader::SCARCITY_DIVISOR;
@@ -101,7 +101,9 @@ enum Written {
 enum Failure {
     #[error(transparent)]
     Socket(#[from] io::Error),
-    #[error("the client read a response too slowly while others waited for memory (queued_max_response_bytes)")]
+    #[error(
+        "the client read a response too slowly while others waited for memory (queued_max_response_bytes)"
+    )]
     MemoryScarce,
     #[error("can't read the rest of a response's records: {0}")]
     Records(io::Error),

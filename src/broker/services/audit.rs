@@ -3,13 +3,13 @@
 use std::error::Error;
 use std::time::Duration;
 
-use tokio::time::{sleep, Instant};
+use tokio::time::{Instant, sleep};
 
 use crate::{Broker, Setup};
 use klamm_actors::service::OnFailure;
 use klamm_client::{Producer, ProducerConfig, ProducerRecord};
 use klamm_config::AUDIT_BATCH_BYTES_MAX;
-use klamm_model::{Backoff, AUDIT_TOPIC};
+use klamm_model::{AUDIT_TOPIC, Backoff};
 
 /// How long the producer resends a record. After that another producer sends it, which may duplicate it.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(30);

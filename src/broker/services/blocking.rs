@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use actix_rt::task::{spawn_blocking, JoinError};
+use actix_rt::task::{JoinError, spawn_blocking};
 use tokio::sync::Semaphore;
 
 /// A share of the blocking threads.

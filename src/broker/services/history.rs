@@ -6,12 +6,12 @@ use std::time::{Duration, Instant};
 
 use tokio::time::{sleep, timeout_at};
 
-use crate::groups::{collect, Groups};
+use crate::groups::{Groups, collect};
 use crate::{Broker, Setup};
 use klamm_actors::partition::TrafficCounts;
 use klamm_actors::service::OnFailure;
-use klamm_api::activity::{Amounts, GroupReading, PartitionReading, TrafficReading};
 use klamm_api::ApiContext;
+use klamm_api::activity::{Amounts, GroupReading, PartitionReading, TrafficReading};
 use klamm_client::{Admin, TopicPartition};
 use klamm_engine::group::GroupProtocol;
 use klamm_inspect::groups::is_marker;

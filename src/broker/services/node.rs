@@ -7,7 +7,7 @@ use axum::http::{Request, Response};
 use tokio::runtime::Handle;
 use tokio::sync::SetOnce;
 
-use crate::{registry, SchemaRegistry};
+use crate::{SchemaRegistry, registry};
 use klamm_api::ApiContext;
 use klamm_client::node::NodeDialer;
 use klamm_client::{Client, ClientConfig};

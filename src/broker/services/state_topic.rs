@@ -10,16 +10,16 @@ use std::future::Future;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use actix_rt::task::{spawn_blocking, JoinError};
+use actix_rt::task::{JoinError, spawn_blocking};
 use tokio::sync::watch;
-use tokio::time::{sleep, timeout, Instant};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::Broker;
-use klamm_api::{is_topic_created, ApiContext};
+use klamm_api::{ApiContext, is_topic_created};
 use klamm_client::replay::{Replay, Until};
 use klamm_client::{Batches, Client, ConsumerConfig, StartAt};
-use klamm_engine::metadata::internal_topics::InternalTopic;
 use klamm_engine::metadata::MetadataImage;
+use klamm_engine::metadata::internal_topics::InternalTopic;
 use klamm_model::{BrokerId, Isolation, Offset, TopicId};
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
 

@@ -9,16 +9,16 @@ use axum::extract::Request;
 use axum::http::header::{AUTHORIZATION, WWW_AUTHENTICATE};
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
-use base64::prelude::{Engine, BASE64_STANDARD};
+use base64::prelude::{BASE64_STANDARD, Engine};
 
-use crate::node::NodeState;
 use crate::HttpError;
+use crate::node::NodeState;
 use klamm_config::{Authentication, HttpListener};
-use klamm_model::{lock, Caller, Principal};
+use klamm_model::{Caller, Principal, lock};
 use klamm_protocol::sasl::oauth::bearer_token;
+use klamm_security::Security;
 use klamm_security::audit::{Audit, LoginEvent};
 use klamm_security::authentication::{Identity, TokenError};
-use klamm_security::Security;
 
 const BASIC_CHALLENGE: &str = r#"Basic realm="klamm", charset="UTF-8""#;
 const BEARER_CHALLENGE: &str = r#"Bearer realm="klamm""#;
@@ -149,7 +149,9 @@ impl Logins {
             (true, true, _) => {
                 "send a password or a token using Basic or Bearer authentication over HTTPS"
             }
-            (true, false, _) => "send a user name and password using Basic authentication over HTTPS",
+            (true, false, _) => {
+                "send a user name and password using Basic authentication over HTTPS"
+            }
             (false, true, _) => "send a token using Bearer authentication over HTTPS",
             (false, false, true) => "this listener accepts client certificates, not passwords",
             (false, false, false) => "connect with a client certificate",

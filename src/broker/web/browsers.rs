@@ -6,14 +6,14 @@ use std::net::IpAddr;
 
 use axum::extract::Request;
 use axum::http::header::{
-    self, HeaderName, HeaderValue, AUTHORIZATION, SET_COOKIE, WWW_AUTHENTICATE,
+    self, AUTHORIZATION, HeaderName, HeaderValue, SET_COOKIE, WWW_AUTHENTICATE,
 };
 use axum::http::{HeaderMap, Method, StatusCode};
 use axum::response::{IntoResponse, Redirect, Response};
 
-use crate::authentication::{unauthorized, Logins, Remote};
-use crate::sessions::{Cookie, Sessions};
 use crate::HttpError;
+use crate::authentication::{Logins, Remote, unauthorized};
+use crate::sessions::{Cookie, Sessions};
 use klamm_config::{Config, ConsoleMode};
 use klamm_security::authentication::Identity;
 

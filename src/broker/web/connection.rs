@@ -20,11 +20,11 @@ use tokio::net::TcpStream;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::timeout;
 
+use crate::HttpError;
 use crate::authentication::Remote;
 use crate::body::ResponseBudget;
 use crate::encryption::Encryption;
 use crate::routes::Dispatcher;
-use crate::HttpError;
 use klamm_actors::status::{ActorStatus, Kind, NoGauges, Registration, Registry};
 use klamm_transport::explain;
 

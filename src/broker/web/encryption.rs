@@ -6,7 +6,7 @@ use std::sync::Arc;
 use tokio::net::TcpStream;
 
 use klamm_config::{HttpListener, TlsMode};
-use klamm_transport::{begins_with_tls, ServerTls, Stream};
+use klamm_transport::{ServerTls, Stream, begins_with_tls};
 
 /// `listeners.http.tls`, with the certificate that it needs.
 pub struct Encryption {

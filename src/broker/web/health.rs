@@ -11,7 +11,7 @@ use serde_json::json;
 use crate::error::json_response;
 use crate::node::{NodeState, Phase};
 use klamm_engine::metadata::{MetadataImage, Partition};
-use klamm_model::{plural, BrokerId};
+use klamm_model::{BrokerId, plural};
 
 /// `None` if the request isn't a health check.
 pub fn answer(node: &NodeState, request: &Request) -> Option<Response> {

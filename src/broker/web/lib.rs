@@ -37,10 +37,10 @@ use origin::OwnOrigins;
 use routes::Dispatcher;
 
 pub use body::{BodyBudget, SMALL_BODY_BYTES};
-pub use browsers::{redirect_to_pages, Visitor, API, END_SESSION, PAGES, START_SESSION};
+pub use browsers::{API, END_SESSION, PAGES, START_SESSION, Visitor, redirect_to_pages};
 pub use error::HttpError;
 pub use node::JoinedBroker;
-pub use routes::{call, Routes};
+pub use routes::{Routes, call};
 
 /// How the node tells the listener about its start and stop.
 pub struct Web {

@@ -9,8 +9,8 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 use tokio::time::sleep;
 
-use crate::connection::{HttpConnection, Shared};
 use crate::PAGES;
+use crate::connection::{HttpConnection, Shared};
 use klamm_config::HttpListener;
 
 /// The address may be another broker's, which may end.

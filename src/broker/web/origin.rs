@@ -10,13 +10,12 @@ use axum::extract::Request;
 use axum::http::header::{ACCEPT_LANGUAGE, HOST, ORIGIN, USER_AGENT};
 use axum::http::{HeaderMap, StatusCode};
 
-use crate::authentication::Remote;
 use crate::HttpError;
+use crate::authentication::Remote;
 use klamm_config::{Config, Host, TlsMode};
 use klamm_transport::ServerTls;
 
-const FOREIGN: &str =
-    "Forbidden: the request's Origin doesn't match a host name and port of this node. \
+const FOREIGN: &str = "Forbidden: the request's Origin doesn't match a host name and port of this node. \
     If the web page is yours, add its host to listeners.http.allowed_hosts";
 
 const FOREIGN_HOST: &str = "Forbidden: browsers are served only under this node's own names. \

@@ -4,21 +4,21 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use axum::Router;
 use axum::extract::Request;
 use axum::http::header::ACCEPT;
 use axum::http::{Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::MethodRouter;
-use axum::Router;
 use hyper::service::Service;
 use hyper_util::service::TowerToHyperService;
 use percent_encoding::percent_decode_str;
 
 use crate::authentication::{Logins, Remote};
-use crate::browsers::{redirect_to_pages, Browsers, API, PAGES};
+use crate::browsers::{API, Browsers, PAGES, redirect_to_pages};
 use crate::node::NodeState;
 use crate::origin::OwnOrigins;
-use crate::{health, HttpError};
+use crate::{HttpError, health};
 use klamm_model::Caller;
 
 /// The paths of the listener. A handler is called only for an authenticated request, and finds its

@@ -5,7 +5,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::{check_cluster, check_code, garbled, only_result, Admin};
+use super::{Admin, check_cluster, check_code, garbled, only_result};
 use crate::ClientError;
 use klamm_model::{Acl, AclFilter, BrokerId, Operation, Principal, Resource, ResourceType};
 use klamm_protocol::list_denials::ListedDenial;

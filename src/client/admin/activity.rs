@@ -1,6 +1,6 @@
 //! What brokers have measured: usage, history, actors and traces. For Klamm's own tools, so the types may change.
 
-use super::{check_code, Admin};
+use super::{Admin, check_code};
 use crate::ClientError;
 use klamm_model::BrokerId;
 use klamm_protocol::{

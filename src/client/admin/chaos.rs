@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{check_code, millis, Admin};
+use super::{Admin, check_code, millis};
 use crate::ClientError;
 use klamm_model::BrokerId;
 use klamm_protocol::inject_fault;

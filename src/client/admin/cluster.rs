@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use super::{check_cluster, check_code, only_result, Admin};
+use super::{Admin, check_cluster, check_code, only_result};
 use crate::ClientError;
 use klamm_model::BrokerId;
 use klamm_protocol::describe_cluster::DescribeClusterBroker;

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::{check_code, check_topic, only_result, Admin};
+use super::{Admin, check_code, check_topic, only_result};
 use crate::ClientError;
 use klamm_model::{BrokerId, ErrorCode};
 use klamm_protocol::describe_configs::{RESOURCE_BROKER, RESOURCE_TOPIC};

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::{check_partition, only_result, Admin};
+use super::{Admin, check_partition, only_result};
 use crate::aborted::AbortedTransactions;
 use crate::connection::Purpose;
 use crate::{ClientError, TopicPartition};

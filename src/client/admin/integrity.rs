@@ -1,6 +1,6 @@
 //! Whether the replicas' logs are intact and agree.
 
-use super::{check_code, Admin};
+use super::{Admin, check_code};
 use crate::ClientError;
 use klamm_model::BrokerId;
 use klamm_protocol::{describe_integrity, verify_log};

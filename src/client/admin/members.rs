@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::Admin;
-use crate::consumer_protocol::{decode_assignment, PROTOCOL_TYPE};
+use crate::consumer_protocol::{PROTOCOL_TYPE, decode_assignment};
 use crate::coordinator::refused;
 use crate::{ClientError, TopicPartition};
 use klamm_model::ErrorCode;

@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tokio::task::JoinSet;
-use tokio::time::{sleep, Instant};
+use tokio::time::{Instant, sleep};
 
-use super::{check_partition, garbled, Admin};
-use crate::cluster::{leader_in, Boxed, TOPIC_PROPAGATION};
+use super::{Admin, check_partition, garbled};
+use crate::cluster::{Boxed, TOPIC_PROPAGATION, leader_in};
 use crate::{ClientError, TopicPartition};
 use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, Offset, Timestamp};
 use klamm_protocol::list_offsets::{
-    self, ListOffsetsPartition, ListOffsetsPartitionResponse, ListOffsetsTopic, EARLIEST_TIMESTAMP,
-    LATEST_TIMESTAMP,
+    self, EARLIEST_TIMESTAMP, LATEST_TIMESTAMP, ListOffsetsPartition, ListOffsetsPartitionResponse,
+    ListOffsetsTopic,
 };
 
 /// How long to retry while a partition has no leader. Usually it has a new one within a second, if any replica can
@@ -193,7 +193,7 @@ fn retry_limit(error: &ClientError, leader_timeout: Duration) -> Duration {
 fn topics(partitions: &[(TopicPartition, Timestamp)]) -> Vec<ListOffsetsTopic> {
     let of_topics = partitions.chunk_by(is_same_topic);
     let topics = of_topics.map(|of_topic| ListOffsetsTopic {
-        name: of_topic[0].0 .0.to_string(),
+        name: of_topic[0].0.0.to_string(),
         partitions: of_topic
             .iter()
             .map(|((_, partition), timestamp)| ListOffsetsPartition {

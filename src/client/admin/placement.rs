@@ -1,6 +1,6 @@
 //! The placement and leadership of partitions: reassignments and elections.
 
-use super::{check_cluster, check_partition, millis, Admin, CHANGE_TIMEOUT};
+use super::{Admin, CHANGE_TIMEOUT, check_cluster, check_partition, millis};
 use crate::ClientError;
 use klamm_model::{BrokerId, ErrorCode};
 use klamm_protocol::elect_leaders::{ELECTION_PREFERRED, ELECTION_UNCLEAN};

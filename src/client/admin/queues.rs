@@ -1,6 +1,6 @@
 //! Share groups: their members, and what they have yet to do.
 
-use super::{check_code, check_partition, members, only_result, Admin, GroupMember};
+use super::{Admin, GroupMember, check_code, check_partition, members, only_result};
 use crate::{ClientError, GroupOffsets};
 use klamm_model::{ErrorCode, Offset};
 use klamm_protocol::alter_share_group_offsets as alter;
@@ -84,7 +84,7 @@ impl Admin {
                 start_offset: **start,
             });
             alter::RequestTopic {
-                topic_name: starts[0].0 .0.clone(),
+                topic_name: starts[0].0.0.clone(),
                 partitions: partitions.collect(),
             }
         });

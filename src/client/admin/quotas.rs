@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{check_cluster, only_result, Admin};
+use super::{Admin, check_cluster, only_result};
 use crate::ClientError;
 use klamm_model::{QuotaEntity, QuotaKind};
 use klamm_protocol::alter_client_quotas::{self as alter, OpData};

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use super::{check_code, Admin};
-use crate::connection::Purpose;
+use super::{Admin, check_code};
 use crate::ClientError;
+use crate::connection::Purpose;
 use klamm_model::BrokerId;
 use klamm_protocol::{describe_remote, restore, start_backup};
 

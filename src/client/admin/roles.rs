@@ -2,7 +2,7 @@
 //!
 //! Lists come from the controller, which knows every change that has been answered.
 
-use super::{check_cluster, garbled, Admin};
+use super::{Admin, check_cluster, garbled};
 use crate::ClientError;
 use klamm_model::{Principal, RoleChange};
 use klamm_protocol::alter_roles::{self, RoleAlteration};

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::members::{GroupMember, GroupMembers};
-use super::{only_result, Admin};
-use crate::coordinator::refused;
+use super::{Admin, only_result};
 use crate::ClientError;
+use crate::coordinator::refused;
 use klamm_model::ErrorCode;
 use klamm_protocol::streams_group_describe::{Api, Member, Request, Response, Subtopology};
 

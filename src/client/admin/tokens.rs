@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use super::{check_cluster, garbled, Admin};
+use super::{Admin, check_cluster, garbled};
 use crate::ClientError;
 use klamm_model::Timestamp;
 use klamm_protocol::{create_token, revoke_tokens};

@@ -1,12 +1,12 @@
 //! Topics: their creation, partitions, records and deletion.
 
-use tokio::time::{sleep, Instant};
+use tokio::time::{Instant, sleep};
 
-use super::{check_partition, check_topic, millis, only_result, Admin, CHANGE_TIMEOUT};
-use crate::connection::{pause_in, Purpose};
+use super::{Admin, CHANGE_TIMEOUT, check_partition, check_topic, millis, only_result};
+use crate::connection::{Purpose, pause_in};
 use crate::{ClientError, TopicMetadata};
 use klamm_model::{BrokerId, ErrorCode, Offset, TopicId};
-use klamm_protocol::{create_partitions, create_topics, delete_records, delete_topics, Api};
+use klamm_protocol::{Api, create_partitions, create_topics, delete_records, delete_topics};
 
 /// A topic to be created.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

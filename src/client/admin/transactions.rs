@@ -5,11 +5,11 @@ mod partitions;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::{check_code, millis, only_result, Admin};
+use super::{Admin, check_code, millis, only_result};
 use crate::coordinator::{Coordinator, Retries};
 use crate::{ClientError, TopicPartition};
 use klamm_model::{
-    BrokerId, ErrorCode, LeaderEpoch, ProducerIdentity, Timestamp, TRANSACTIONS_TOPIC,
+    BrokerId, ErrorCode, LeaderEpoch, ProducerIdentity, TRANSACTIONS_TOPIC, Timestamp,
 };
 use klamm_protocol::{describe_transactions, init_producer_id, list_transactions};
 

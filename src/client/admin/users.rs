@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use super::{check_cluster, only_result, Admin};
+use super::{Admin, check_cluster, only_result};
 use crate::ClientError;
-use klamm_model::{ErrorCode, ScramMechanism, SCRAM_ITERATIONS};
+use klamm_model::{ErrorCode, SCRAM_ITERATIONS, ScramMechanism};
+use klamm_protocol::Opaque;
 use klamm_protocol::alter_user_scram_credentials::{
     self as alter, ScramCredentialDeletion, ScramCredentialUpsertion,
 };
@@ -12,7 +13,6 @@ use klamm_protocol::describe_user_scram_credentials::{
     self as describe, DescribeUserScramCredentialsResult, UserName,
 };
 use klamm_protocol::sasl::scram;
-use klamm_protocol::Opaque;
 
 const ALTER: &str = "AlterUserScramCredentials";
 const DESCRIBE: &str = "DescribeUserScramCredentials";

@@ -4,7 +4,7 @@ use std::collections::hash_map::RandomState;
 use std::hash::BuildHasher;
 use std::time::Duration;
 
-use super::{bootstrap, FOREVER};
+use super::{FOREVER, bootstrap};
 use crate::ClientError;
 use klamm_model::Backoff;
 

@@ -6,16 +6,16 @@
 //! with another one.
 
 use std::collections::HashSet;
-use std::sync::atomic::Ordering;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use tokio::time::{sleep, sleep_until, timeout, Instant};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::{Boxed, Client, FIRST_ATTEMPT_TIMEOUT, LATE_AFTER, LEADER_CHECK_INTERVAL};
 use crate::metadata::TopicMetadata;
-use crate::{denial, ClientError};
-use klamm_model::{lock, BrokerId, ErrorCode, Operation};
+use crate::{ClientError, denial};
+use klamm_model::{BrokerId, ErrorCode, Operation, lock};
 use klamm_protocol::metadata;
 
 /// How long an unknown topic is retried: not every broker knows a new topic at once.
@@ -135,7 +135,9 @@ impl Client {
                     topic: topic.to_owned(),
                     partition,
                     code: ErrorCode::NotLeaderOrFollower,
-                    message: format!("can't reach the previous leader, broker {sent_to}; another broker is now the leader"),
+                    message: format!(
+                        "can't reach the previous leader, broker {sent_to}; another broker is now the leader"
+                    ),
                 };
             }
             check_at = Instant::now() + LEADER_CHECK_INTERVAL;

@@ -7,7 +7,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use crate::Security;
-use klamm_transport::{explain, ClientTls, Resolver, Stream};
+use klamm_transport::{ClientTls, Resolver, Stream, explain};
 
 /// Each step may take `limit`, except for DNS, which has its own. The error is the reason.
 pub(super) async fn dial(

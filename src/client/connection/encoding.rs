@@ -5,8 +5,8 @@ use std::ops::RangeInclusive;
 
 use bytes::Bytes;
 
-use klamm_protocol::{api_versions, codec, kafka};
 use klamm_protocol::{Answer, Api, ApiKey, EncodeError, Encoding, RequestHeader, Segments};
+use klamm_protocol::{api_versions, codec, kafka};
 
 /// The last versions in Kafka's encoding that name topics. Later ones have only ids, which not every cluster has.
 const BY_NAME: [(ApiKey, i16); 3] = [

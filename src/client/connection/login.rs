@@ -10,7 +10,7 @@ use super::Connection;
 use crate::{ClientError, Security};
 use klamm_model::ErrorCode;
 use klamm_protocol::sasl::{Credentials, Mechanism, RENEWAL_INTERVAL_MIN};
-use klamm_protocol::{sasl_authenticate, sasl_handshake, ApiKey, Opaque};
+use klamm_protocol::{ApiKey, Opaque, sasl_authenticate, sasl_handshake};
 
 /// The part of a session after which the client logs in again.
 const RENEWAL_SHARE: f64 = 0.75;
@@ -77,8 +77,12 @@ impl Connection {
     ) -> Result<(), ClientError> {
         let needs_tls = match mechanism {
             Mechanism::Plain if security.plain_without_tls => None,
-            Mechanism::Plain => Some("PLAIN sends the password in cleartext, so it needs TLS, or Security::with_plain_without_tls"),
-            Mechanism::OAuthBearer => Some("anyone who sees a token can log in with it, so it needs TLS"),
+            Mechanism::Plain => Some(
+                "PLAIN sends the password in cleartext, so it needs TLS, or Security::with_plain_without_tls",
+            ),
+            Mechanism::OAuthBearer => {
+                Some("anyone who sees a token can log in with it, so it needs TLS")
+            }
             Mechanism::Scram(_) | Mechanism::Node => None,
         };
         match needs_tls.filter(|_| self.binding.is_none()) {

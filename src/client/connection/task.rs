@@ -11,8 +11,8 @@ use super::encoding::correlation_id;
 use super::progress::Counted;
 use super::{Outgoing, Shared};
 use crate::node::NodeSocket;
-use klamm_protocol::{split_frame, Encoding, Pieces, ANSWER_BYTES_MAX};
-use klamm_transport::{explain, Stream};
+use klamm_protocol::{ANSWER_BYTES_MAX, Encoding, Pieces, split_frame};
+use klamm_transport::{Stream, explain};
 
 /// How many requests are written at once.
 const REQUESTS_AT_ONCE_MAX: usize = 64;

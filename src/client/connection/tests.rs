@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::fake_broker::{FakeBroker, Fault, TOPIC};
-use klamm_protocol::{produce, Records};
+use klamm_protocol::{Records, produce};
 
 /// A Produce request with this many bytes of records.
 fn produce(bytes: usize) -> produce::Request {

@@ -1,8 +1,8 @@
 //! The limit on the bytes that a consumer fetches ahead. Each fetch reserves its share before it is sent, and
 //! releases it when the last of its records was polled or dropped.
 
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// The bytes that may be requested or wait for a poll.
 #[derive(Debug)]

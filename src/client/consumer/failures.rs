@@ -3,8 +3,8 @@
 use tokio::time::Instant;
 
 use super::ConsumerConfig;
-use crate::cluster::LATE_AFTER;
 use crate::ClientError;
+use crate::cluster::LATE_AFTER;
 
 /// Retriable errors in a row, of one partition or of a group membership.
 #[derive(Debug)]

@@ -20,21 +20,21 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::task::{AbortHandle, JoinSet};
-use tokio::time::{sleep_until, Instant};
+use tokio::time::{Instant, sleep_until};
 
 use super::budget::Reservation;
 use super::fetched::scan;
-use super::state::{out_of_range, Ends, Needs, PartitionRequest};
+use super::state::{Ends, Needs, PartitionRequest, out_of_range};
 use super::{OffsetReset, Shared};
+use crate::ClientError;
 use crate::aborted::AbortedTransactions;
-use crate::cluster::{leader_in, FOREVER, LATE_AFTER, LEADER_CHECK_INTERVAL};
+use crate::cluster::{FOREVER, LATE_AFTER, LEADER_CHECK_INTERVAL, leader_in};
 use crate::connection::Purpose;
 use crate::denial;
-use crate::ClientError;
 use klamm_model::{BrokerId, ErrorCode, Isolation, Offset, Operation, TopicId};
 use klamm_protocol::fetch;
 use klamm_protocol::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};
-use request::{fetch_request, FetchKind};
+use request::{FetchKind, fetch_request};
 
 /// One of each [`FetchKind`].
 const FETCHES_PER_BROKER_MAX: usize = 2;

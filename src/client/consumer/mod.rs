@@ -27,9 +27,9 @@ use std::mem::take;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use tokio::sync::{watch, Notify};
+use tokio::sync::{Notify, watch};
 use tokio::task::JoinHandle;
-use tokio::time::{timeout_at, Instant};
+use tokio::time::{Instant, timeout_at};
 
 pub use batches::{Batches, FetchedBatch, FetchedRecords};
 pub use config::{ConsumerConfig, OffsetReset};
@@ -40,7 +40,7 @@ use super::cluster::FOREVER;
 use super::{Client, ClientError};
 use budget::FetchBudget;
 use group::Group;
-use klamm_model::{lock, Isolation, Offset, Timestamp};
+use klamm_model::{Isolation, Offset, Timestamp, lock};
 use klamm_protocol::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};
 use state::{Key, PartitionRequest, Ready, State};
 

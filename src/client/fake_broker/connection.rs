@@ -4,14 +4,14 @@ use std::sync::{Arc, Mutex};
 
 use bytes::BytesMut;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::tcp::OwnedWriteHalf;
 use tokio::net::TcpStream;
+use tokio::net::tcp::OwnedWriteHalf;
 use tokio::sync::Notify;
 
 use super::fetch::fetch;
 use super::log::produce;
 use super::metadata::metadata;
-use super::{transactions, State};
+use super::{State, transactions};
 use klamm_model::{ErrorCode, LeaderEpoch, Offset, Timestamp};
 use klamm_protocol::*;
 

@@ -7,7 +7,7 @@ use bytes::BytesMut;
 
 use super::{State, TOPIC};
 use klamm_model::{ErrorCode, Offset, TopicId};
-use klamm_protocol::{fetch, Records};
+use klamm_protocol::{Records, fetch};
 
 /// A long poll, which looks for records every millisecond.
 pub(super) async fn fetch(state: &Mutex<State>, request: fetch::Request) -> fetch::Response {

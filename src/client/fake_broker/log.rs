@@ -8,8 +8,8 @@ use super::connection::Reply;
 use super::{Fault, State};
 use klamm_model::{ErrorCode, Offset, ProducerIdentity, Timestamp};
 use klamm_protocol::fetch::AbortedTransaction;
-use klamm_protocol::{produce, Response};
-use klamm_record::{validate, Batch, KeyRule, Limits, TimestampRule};
+use klamm_protocol::{Response, produce};
+use klamm_record::{Batch, KeyRule, Limits, TimestampRule, validate};
 
 /// A partition's log, with the sequence numbers of its producers.
 #[derive(Default)]

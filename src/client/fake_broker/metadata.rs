@@ -1,6 +1,6 @@
 //! Metadata requests.
 
-use super::{State, View, TOPIC};
+use super::{State, TOPIC, View};
 use klamm_model::{BrokerId, ErrorCode, LeaderEpoch};
 use klamm_protocol::metadata;
 

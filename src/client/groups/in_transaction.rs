@@ -1,13 +1,13 @@
 //! Offsets that are committed as part of a transaction (KIP-447).
 
-use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 use std::time::Duration;
 
-use super::{offset_commit_topics, GroupOffsets};
-use crate::coordinator::{refused, Coordinator, Retries};
+use super::{GroupOffsets, offset_commit_topics};
+use crate::coordinator::{Coordinator, Retries, refused};
 use crate::{Client, ClientError};
-use klamm_model::{ErrorCode, ProducerIdentity, KEEP_OFFSET};
+use klamm_model::{ErrorCode, KEEP_OFFSET, ProducerIdentity};
 use klamm_protocol::txn_offset_commit::{
     TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
 };

@@ -3,16 +3,16 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use tokio::time::{sleep, Instant};
+use tokio::time::{Instant, sleep};
 
-use super::identity::Identity;
 use super::ProducerRecord;
+use super::identity::Identity;
 use crate::cluster::{is_stale_metadata, leader_in};
 use crate::connection::Purpose;
 use crate::{Client, ClientError};
 use klamm_model::{BrokerId, ErrorCode, Offset, Timestamp};
-use klamm_protocol::{produce, Records};
-use klamm_record::{sequence_after, BatchBuilder, Codec};
+use klamm_protocol::{Records, produce};
+use klamm_record::{BatchBuilder, Codec, sequence_after};
 
 /// The first version of Produce with an expected offset.
 const VERSION_MIN: i16 = 1;

@@ -3,17 +3,17 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tokio::time::{sleep, Instant};
+use tokio::time::{Instant, sleep};
 
 use super::buffer::{Batch, Partition};
 use super::record::{Appended, Receipt};
 use super::{Acks, Shared};
-use crate::cluster::{is_stale_metadata, TOPIC_PROPAGATION};
+use crate::ClientError;
+use crate::cluster::{TOPIC_PROPAGATION, is_stale_metadata};
 use crate::connection::{Call, Purpose};
 use crate::denial::is_failed_login;
-use crate::ClientError;
 use klamm_model::{BrokerId, ErrorCode};
-use klamm_protocol::{produce, Records};
+use klamm_protocol::{Records, produce};
 use klamm_record::BatchHeader;
 
 /// A batch that was sent at least once, or is about to be.

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use super::record::{DeliveryFuture, ProducerRecord, Receipt};
 use crate::ProduceError;
-use klamm_model::{lock, Timestamp};
+use klamm_model::{Timestamp, lock};
 use klamm_record::BatchBuilder;
 
 /// The initial size of a batch's buffer, until the partition has needed more.

@@ -1,7 +1,7 @@
 //! Adds many records of one topic to a transaction, with each lock and lookup once for all of them.
 
-use std::sync::atomic::Ordering;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use super::buffer::reserved_bytes;
 use super::topic::fixed_partition;

@@ -35,9 +35,9 @@ pub use transaction::{Transaction, TransactionConfig, TransactionError};
 
 use super::connection::Purpose;
 use super::{Client, ClientError, ProduceError, TopicMetadata};
-use buffer::{reserved_bytes, BatchState, Partition};
+use buffer::{BatchState, Partition, reserved_bytes};
 use identity::Identity;
-use klamm_model::{lock, read_lock, write_lock, ErrorCode, LeaderEpoch};
+use klamm_model::{ErrorCode, LeaderEpoch, lock, read_lock, write_lock};
 use klamm_protocol::list_offsets::{self, ListOffsetsPartition, ListOffsetsTopic};
 use sender::Sender;
 use throttled::ThrottledLeaders;
@@ -185,7 +185,7 @@ impl Producer {
                 return Err(ProduceError::RecordTooLarge {
                     size: reserved,
                     size_max,
-                })
+                });
             }
         };
         let buffer_space = match shared.buffer_space.try_acquire_many(permits) {

@@ -7,7 +7,7 @@ use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use crate::ProduceError;
-use klamm_model::{lock, Offset, Timestamp};
+use klamm_model::{Offset, Timestamp, lock};
 use klamm_record::Header;
 
 /// A record to be sent. [`Producer::send`](super::Producer::send) copies the borrowed data.

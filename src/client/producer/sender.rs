@@ -24,14 +24,14 @@ mod transaction;
 
 use std::collections::VecDeque;
 use std::future::Future;
-use std::sync::atomic::AtomicUsize;
 use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
 
 use tokio::time::error::Elapsed;
-use tokio::time::{sleep_until, timeout_at, Instant};
+use tokio::time::{Instant, sleep_until, timeout_at};
 
-use super::attempt::{outcome, transmit, Failure, SentBatch};
+use super::attempt::{Failure, SentBatch, outcome, transmit};
 use super::buffer::{Batch, Partition, Take};
 use super::record::Appended;
 use super::transaction::Progress;

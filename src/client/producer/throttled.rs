@@ -7,7 +7,7 @@ use std::sync::{Mutex, OnceLock};
 
 use tokio::time::Instant;
 
-use klamm_model::{lock, BrokerId};
+use klamm_model::{BrokerId, lock};
 
 /// A producer that was never throttled takes no lock.
 #[derive(Debug, Default)]

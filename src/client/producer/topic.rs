@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::buffer::{BatchState, Partition};
 use super::ProducerRecord;
+use super::buffer::{BatchState, Partition};
 use crate::partitioner::partition_of_key;
 use klamm_model::{lock, read_lock, write_lock};
 

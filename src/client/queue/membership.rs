@@ -11,7 +11,7 @@ use super::RETRY_TIME_MAX;
 use crate::admin::check_code;
 use crate::coordinator::{Coordinator, Retries};
 use crate::{Client, ClientError};
-use klamm_model::{lock, ErrorCode};
+use klamm_model::{ErrorCode, lock};
 use klamm_protocol::share_group_heartbeat::{Api, Request, Response};
 
 const JOIN_EPOCH: i32 = 0;

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::{sleep, Instant};
+use tokio::time::{Instant, sleep};
 
 use crate::admin::check_partition;
 use crate::cluster::FOREVER;
@@ -201,7 +201,7 @@ impl QueueConsumer {
                 Err(error)
                     if error.is_unknown_topic() && self.membership.member.topics.len() > 1 =>
                 {
-                    continue
+                    continue;
                 }
                 found => found?,
             };

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::membership::Member;
+use crate::ClientError;
 use crate::admin::{check_code, millis};
 use crate::connection::Connection;
-use crate::ClientError;
 use klamm_model::queue::AcknowledgeType;
 use klamm_model::{Offset, PartitionId};
 use klamm_protocol::consumer_group_heartbeat::TopicPartitions;

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use crate::checks::{require, Key, TIMEOUT_MS_MAX};
 use crate::ConfigError;
+use crate::checks::{Key, TIMEOUT_MS_MAX, require};
 
 /// Those with public keys.
 const ALGORITHMS: [&str; 9] = [

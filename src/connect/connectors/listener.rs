@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use klamm_connect::{ConfigError, Key, Sandbox, Settings};
-use klamm_transport::{begins_with_tls, ServerTls, Stream, TlsFile};
+use klamm_transport::{ServerTls, Stream, TlsFile, begins_with_tls};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
@@ -72,7 +72,7 @@ impl ListenerTls {
                 return Err(ConfigError::new(
                     CERTIFICATE.name,
                     "this key is required for TLS",
-                ))
+                ));
             }
         };
         let requires_certificate = authorities.is_some();

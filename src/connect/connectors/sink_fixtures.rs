@@ -3,8 +3,8 @@
 use std::sync::{Arc, Mutex};
 
 use klamm_connect::{
-    async_trait, AddressRules, Config, Data, Directories, Error, Field, Origin, Record, Reporter,
-    Result, Sandbox, Schema, Struct, TaskContext, TopicPartition, Value,
+    AddressRules, Config, Data, Directories, Error, Field, Origin, Record, Reporter, Result,
+    Sandbox, Schema, Struct, TaskContext, TopicPartition, Value, async_trait,
 };
 
 /// Tolerates all errors, and notes them.

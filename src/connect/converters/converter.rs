@@ -6,7 +6,7 @@ use crate::binary::BinaryConverter;
 use crate::json::{self, JsonConverter};
 use crate::registry::{self, Mapping, RegistryConverter};
 use crate::string::{self, StringConverter};
-use crate::{avro, json_schema, protobuf, Environment};
+use crate::{Environment, avro, json_schema, protobuf};
 use klamm_connect::{Config, ConfigError, Data, Key, Plugin, Result, Settings, Type, Warnings};
 
 /// A converter's own keys, followed by those that configs often keep from another converter.

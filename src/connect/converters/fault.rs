@@ -4,8 +4,8 @@ use std::fmt::{self, Display};
 
 use klamm_connect::{Error, Schema, Value};
 use klamm_schema::SchemaError;
-use klamm_value::json::Problem;
 pub use klamm_value::json::DEPTH_MAX;
+use klamm_value::json::Problem;
 
 /// The most characters of a name, and the most steps of a path, that a message has.
 const QUOTE_MAX: usize = 100;

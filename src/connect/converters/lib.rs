@@ -21,12 +21,12 @@ mod string;
 mod tests;
 
 pub use avro::{AvroEncoder, AvroOptions};
-pub use converter::{Converter, Part, CONVERTERS};
+pub use converter::{CONVERTERS, Converter, Part};
 pub use environment::{Environment, LocalRegistry};
 pub use fault::{Converted, Fault};
+pub use json::EnvelopeSchemas;
 pub use json::encoding::text_of;
 pub use json::meaning::{interpret_json, part_of, read_logical};
 pub use json::read::base64;
-pub use json::EnvelopeSchemas;
 pub use json::{read_json, write_json, write_json_base64};
 pub use json_schema::{connect_schema, is_special};

@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use crate::fault::{Converted, Fault};
 use klamm_connect::java::hash_map_order;
-use klamm_connect::{logical, Decimal, Field, Losses, Schema, Struct, Type, Value};
+use klamm_connect::{Decimal, Field, Losses, Schema, Struct, Type, Value, logical};
 
 pub const DAY_MS: i64 = 86_400_000;
 

@@ -1,19 +1,21 @@
 //! The converters of text: StringConverter, and SimpleHeaderConverter.
 
 use bytes::Bytes;
-use encoding_rs::{mem, Encoding, UTF_16BE, UTF_16LE};
+use encoding_rs::{Encoding, UTF_16BE, UTF_16LE, mem};
 
 use klamm_connect::{
-    java, ConfigError, Data, Error, Key, Result, Schema, Settings, Text, Type, Value,
+    ConfigError, Data, Error, Key, Result, Schema, Settings, Text, Type, Value, java,
 };
 
 const ENCODING: &str = "converter.encoding";
 
-pub const KEYS: &[Key] = crate::converter::keys![Key::string(
-    ENCODING,
-    "The character set, such as UTF-8, ISO-8859-1, windows-1252 or UTF-16."
-)
-.default("UTF-8")];
+pub const KEYS: &[Key] = crate::converter::keys![
+    Key::string(
+        ENCODING,
+        "The character set, such as UTF-8, ISO-8859-1, windows-1252 or UTF-16."
+    )
+    .default("UTF-8")
+];
 
 pub struct StringConverter {
     charset: Charset,

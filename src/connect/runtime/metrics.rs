@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::state::Status;
 use crate::Worker;
+use crate::state::Status;
 use klamm_services::{Labels, Series};
 
 /// The gauges of tasks that Kafka Connect has in its group `task-error-metrics`.

@@ -3,9 +3,9 @@
 use std::fmt;
 use std::sync::Arc;
 
-use klamm_bucket::{cause, s3_credentials, AwsCredentialProvider};
+use klamm_bucket::{AwsCredentialProvider, cause, s3_credentials};
 use klamm_config::{Config, ConfigError};
-use klamm_connect::{async_trait, Error, Result, S3Account};
+use klamm_connect::{Error, Result, S3Account, async_trait};
 
 struct NodeAccount {
     buckets: Vec<String>,

@@ -201,13 +201,15 @@ mod tests {
             config.connect.secret_directories = secrets.to_owned().into();
             from_config(&config).is_err()
         };
-        assert!([
-            "/klamm/shared",
-            "/klamm/shared/out/keys",
-            "/klamm/data/files"
-        ]
-        .into_iter()
-        .all(is_refused));
+        assert!(
+            [
+                "/klamm/shared",
+                "/klamm/shared/out/keys",
+                "/klamm/data/files"
+            ]
+            .into_iter()
+            .all(is_refused)
+        );
         assert!(!is_refused("/klamm/shared/keys"));
     }
 }

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::{watch, Mutex};
+use tokio::sync::{Mutex, watch};
 use tokio::task::JoinError;
-use tokio::time::{sleep, timeout, Instant};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::state::{Record, State};
 use klamm_client::{Appender, Batches, ClientError, ProducerRecord};
-use klamm_model::{ErrorCode, Offset, CONNECT_TOPIC};
+use klamm_model::{CONNECT_TOPIC, ErrorCode, Offset};
 use klamm_services::{Broker, Position, Replica, StateTopic, StateTopicError};
 
 /// How long reading is retried, which covers an election, and how long a change is decided again because other nodes

@@ -13,7 +13,7 @@ use crate::store::{Store, StoreError};
 use crate::supervision::LocalTasks;
 use crate::task::Host;
 use klamm_connect::{Config, ConfigError, Error, Sandbox};
-use klamm_model::{Incarnation, CONNECT_OFFSETS_TOPIC};
+use klamm_model::{CONNECT_OFFSETS_TOPIC, Incarnation};
 use klamm_services::Broker;
 
 /// The parsed `[connect]` of the node's config.

@@ -56,12 +56,12 @@ pub use async_trait::async_trait;
 pub use config::{Config, ConfigError, Key, KeyType, Plugin, Settings, Usage};
 pub use connector::{Connector, Direction, SinkFactory, SourceFactory};
 pub use context::{Report, Reporter, TaskContext, TopicPositions};
-pub use data::{logical, Data, Decimal, Field, Schema, Struct, Text, Type, Value};
+pub use data::{Data, Decimal, Field, Schema, Struct, Text, Type, Value, logical};
 pub use error::{Error, ErrorKind, Result};
 pub use record::{Header, Origin, Record, TopicPartition};
 pub use sandbox::{
-    Access, AddressRule, AddressRules, Directories, HttpClient, Place, Proxy, S3Account, Sandbox,
-    RESPONSE_BYTES_MAX,
+    Access, AddressRule, AddressRules, Directories, HttpClient, Place, Proxy, RESPONSE_BYTES_MAX,
+    S3Account, Sandbox,
 };
 pub use sink::{Positions, Sink};
 pub use source::{Batch, Properties, Source, SourceOffsets};

@@ -6,8 +6,8 @@
 use std::hash::BuildHasher;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use foldhash::quality::RandomState;
 use foldhash::HashSet;
+use foldhash::quality::RandomState;
 
 /// The names of fields come from records, so they may be endless in number and length.
 const WARNINGS_MAX: usize = 1000;

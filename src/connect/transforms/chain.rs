@@ -94,7 +94,7 @@ impl Stage {
                 return Err(ConfigError::new(
                     "negate",
                     "there is no predicate to negate",
-                ))
+                ));
             }
             None => None,
             Some(alias) => {

@@ -74,7 +74,7 @@ impl PartTransform for GzipDecompress {
                 return Err(Error::data(format!(
                     "expected bytes, but found {}",
                     other.description()
-                )))
+                )));
             }
         };
         let mut plain = Vec::new();

@@ -1,6 +1,6 @@
 //! The transforms that change only headers.
 
-use klamm_connect::{java, ConfigError, Header, Key, Record, Result, Settings, Text};
+use klamm_connect::{ConfigError, Header, Key, Record, Result, Settings, Text, java};
 
 use crate::fields::names;
 use crate::transform::{Transform, Verdict};

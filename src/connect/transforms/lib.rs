@@ -19,7 +19,7 @@ mod routers;
 mod tests;
 mod transform;
 
-pub use catalogue::{PredicateClass, TransformClass, PREDICATES, TRANSFORMS};
+pub use catalogue::{PREDICATES, PredicateClass, TRANSFORMS, TransformClass};
 pub use chain::{Chain, Failure};
 pub use config::{keys, owns};
 pub use pattern::{Pattern, Substitution};

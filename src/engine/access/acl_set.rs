@@ -11,7 +11,7 @@ use smallvec::SmallVec;
 use super::prefix_map::PrefixMap;
 use super::roles::Identity;
 use klamm_model::{
-    Acl, AclFilter, Addresses, Caller, PatternType, Resource, ResourceType, ACL_WILDCARD,
+    ACL_WILDCARD, Acl, AclFilter, Addresses, Caller, PatternType, Resource, ResourceType,
 };
 
 /// A set of ACLs.

@@ -9,9 +9,9 @@
 //!
 //! In each rule the caller counts with all its roles: one ACL that denies it to a role wins over the user's own.
 
+use super::Access;
 use super::acl_set::Pattern;
 use super::roles::Identity;
-use super::Access;
 use klamm_model::{
     Acl, Caller, Operation, PatternType, Permission, Principal, Resource, ResourceType, SQL_PREFIX,
 };

@@ -3,9 +3,9 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
+use super::Access;
 use super::acl_set::Pattern;
 use super::prefix_map::common_prefix_len;
-use super::Access;
 use klamm_model::{Acl, Caller, Operation, Permission, Resource};
 
 /// The field because of which an ACL doesn't apply. An ACL with an earlier one counts as nearer.

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use super::prefix_map::PrefixMap;
 use super::Access;
-use klamm_model::{Caller, Principal, RoleChange, ACL_EVERYONE};
+use super::prefix_map::PrefixMap;
+use klamm_model::{ACL_EVERYONE, Caller, Principal, RoleChange};
 
 /// Which user is a member of which role.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use crate::metadata::{partition_ids_of, Broker, BrokerEpoch, MetadataImage};
+use crate::metadata::{Broker, BrokerEpoch, MetadataImage, partition_ids_of};
 use klamm_model::{BrokerId, PartitionId, TopicId, Uptime};
 
 /// How often a report includes the sleeping replicas. One may have woken up and fallen asleep between two reports.

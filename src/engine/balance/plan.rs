@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use crate::metadata::BrokerList;
-use klamm_model::{plural, BrokerId, PartitionId};
+use klamm_model::{BrokerId, PartitionId, plural};
 
 /// What the balancer spreads evenly over the brokers, by priority.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -71,7 +71,10 @@ impl fmt::Display for Reason {
                 measure,
                 brokers: [(from, high), (to, low)],
             } => {
-                write!(f, "broker {from} has {high} % of the average {measure}, and broker {to} has {low} %")
+                write!(
+                    f,
+                    "broker {from} has {high} % of the average {measure}, and broker {to} has {low} %"
+                )
             }
         }
     }

@@ -12,7 +12,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::layout::{Freedom, Layout, Node, Part, Step};
-use super::{BalanceSettings, Hindrance, Measure, Obstacle, Plan, Reason, Standing, LARGE_BYTES};
+use super::{BalanceSettings, Hindrance, LARGE_BYTES, Measure, Obstacle, Plan, Reason, Standing};
 
 /// The most moves of one plan. The next plan continues.
 const MOVES_MAX: usize = 10_000;

@@ -6,7 +6,7 @@ use uuid::Uuid;
 use super::*;
 use crate::metadata::reassign::reassign_partition;
 use crate::metadata::{
-    BrokerList, BrokerState, MetadataCommand, PartitionChange, METADATA_VERSION,
+    BrokerList, BrokerState, METADATA_VERSION, MetadataCommand, PartitionChange,
 };
 use klamm_model::{ClusterId, Incarnation, TopicId, TopicPartition};
 
@@ -280,10 +280,11 @@ fn the_replicas_of_a_dead_broker_are_rebuilt_after_fifteen_minutes_unless_it_ret
     assert_eq!(cluster.plan_after(SETTINGS.dead_after_ms - 1).moves, []);
     let plan = cluster.plan_after(1);
     assert_eq!(plan.moves.len(), 30);
-    assert!(plan
-        .moves
-        .iter()
-        .all(|it| it.reason == Reason::Dead(BrokerId(1)) && !it.to.contains(&BrokerId(1))));
+    assert!(
+        plan.moves
+            .iter()
+            .all(|it| it.reason == Reason::Dead(BrokerId(1)) && !it.to.contains(&BrokerId(1)))
+    );
 
     let epoch = cluster.image.broker(BrokerId(1)).unwrap().epoch;
     cluster.image.replay(&MetadataCommand::ChangeBrokerState {
@@ -486,11 +487,13 @@ fn four_large_replicas_are_copied_at_a_time_and_small_ones_in_bulk() {
             );
         }
         cluster.balancer.observe(&cluster.image, cluster.now);
-        assert!(cluster
-            .balancer
-            .due()
-            .iter()
-            .all(|it| !it.to.contains(&BrokerId(4))));
+        assert!(
+            cluster
+                .balancer
+                .due()
+                .iter()
+                .all(|it| !it.to.contains(&BrokerId(4)))
+        );
     }
 }
 

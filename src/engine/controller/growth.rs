@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use crate::metadata::alter_configs::{ConfigChange, TopicConfigChanges};
 use crate::metadata::change::Change;
-use crate::metadata::internal_topics::{InternalTopic, InternalTopicSettings, INTERNAL_TOPICS};
+use crate::metadata::internal_topics::{INTERNAL_TOPICS, InternalTopic, InternalTopicSettings};
 use crate::metadata::placement::Placement;
 use crate::metadata::reassign::{Reassignment, ReplicationFactor};
 use crate::metadata::voters::{MetadataReplica, QuorumStatus};

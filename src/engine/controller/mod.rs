@@ -19,7 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::metadata::change::Change;
 use super::metadata::fence_broker::unfinished;
-use super::metadata::{Broker, BrokerState, MetadataImage, CHANGES_PER_PROPOSAL_MAX};
+use super::metadata::{Broker, BrokerState, CHANGES_PER_PROPOSAL_MAX, MetadataImage};
 use klamm_model::{BrokerId, Incarnation, PartitionId, Uptime};
 
 pub use growth::Growth;
@@ -144,7 +144,7 @@ impl BrokerSessions {
         let gone_at = match self.brokers.get(&broker.id) {
             Some(session) => match session.presence {
                 Liveness::Alive(incarnation) if incarnation == broker.incarnation => {
-                    return Some(Verdict::There)
+                    return Some(Verdict::There);
                 }
                 // Another run of the broker is up, and will register. The registered one has ended.
                 Liveness::Alive(_) | Liveness::Gone => return Some(Verdict::Gone),

@@ -5,9 +5,9 @@
 //! partitions of a step are out of service together, for a time in proportion to their number: about a second for 1,000
 //! partitions. So the size of a step is limited, and the next one follows when the nodes have had time for it.
 
-use crate::metadata::change::{Change, Decided};
-use crate::metadata::elect_leaders::{not_led_by_preferred, ElectionType};
 use crate::metadata::MetadataImage;
+use crate::metadata::change::{Change, Decided};
+use crate::metadata::elect_leaders::{ElectionType, not_led_by_preferred};
 use klamm_model::Uptime;
 
 /// Limit for the elections of one step.

@@ -20,7 +20,7 @@ use klamm_model::{
     TransactionVersion, Uptime,
 };
 
-pub use location::{partition_of, Location};
+pub use location::{Location, partition_of};
 
 /// An action for the runtime: answer a request, or write records. Effects are carried out in order.
 #[derive(Debug, PartialEq)]
@@ -138,7 +138,7 @@ pub trait Core: Sized {
 
     /// Decides a request. The answer is one of the returned effects, or of those that a later call returns.
     fn handle(&mut self, now: Now, request: Self::Request, to: Self::Ticket)
-        -> Vec<EffectOf<Self>>;
+    -> Vec<EffectOf<Self>>;
 
     /// The write's records are committed and replayed, or nothing was appended, for the reason in the error.
     fn written(

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::context::{write_error, Context};
+use super::context::{Context, write_error};
 use super::offsets::forget;
 use super::rebalance::Group;
 use super::shard::{GroupShard, Purpose};

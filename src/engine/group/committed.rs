@@ -8,7 +8,7 @@ use super::settings::{OFFSETS_MAX, OFFSETS_OF_A_GROUP_MAX};
 use super::stored::CommittedOffset;
 use super::{FetchedOffset, Stability};
 use crate::metadata::MetadataImage;
-use klamm_model::{ErrorCode, LeaderEpoch, Offset, Outcome, Timestamp, TopicId, KEEP_OFFSET};
+use klamm_model::{ErrorCode, KEEP_OFFSET, LeaderEpoch, Offset, Outcome, Timestamp, TopicId};
 
 /// The partition of an offset: the topic's name and the partition's number.
 pub(super) type Place = (Arc<str>, i32);

@@ -1,15 +1,15 @@
 //! Decides which protocol handles a request. While a consumer group of a name exists, it handles all member requests
 //! for that name, whichever protocol they use. The classic group of the same name then only keeps the offsets.
 
+use super::GroupProtocol;
 use super::consumer::{
-    check_heartbeat, upgrade, ConsumerGroup, ConsumerHeartbeatRequest, JOIN_EPOCH,
+    ConsumerGroup, ConsumerHeartbeatRequest, JOIN_EPOCH, check_heartbeat, upgrade,
 };
 use super::context::Context;
 use super::join::check as check_join;
 use super::rebalance::Group;
 use super::settings::GROUPS_MAX;
 use super::shard::GroupShard;
-use super::GroupProtocol;
 use super::{Answer, DescribedConsumerGroup, GroupId, GroupRecord, GroupState, MemberId, Request};
 use klamm_model::{ErrorCode, Now, Refusal};
 

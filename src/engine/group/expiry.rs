@@ -2,7 +2,7 @@
 //! members no longer read, and groups that have nothing left.
 
 use super::committed::Offsets;
-use super::context::{after, Context, Timer};
+use super::context::{Context, Timer, after};
 use super::offsets::forget;
 use super::rebalance::Group;
 use super::shard::GroupShard;

@@ -1,13 +1,13 @@
 //! JoinGroup: for new members, for members that rejoin, and for members that change their protocols or metadata.
 
-use super::context::{after, Context, Timer};
+use super::context::{Context, Timer, after};
 use super::member::Member;
 use super::messages::NewMembers;
 use super::rebalance::Group;
 use super::settings::{GROUPS_MAX, NAME_BYTES_MAX, PROTOCOLS_MAX};
 use super::shard::GroupShard;
 use super::{GroupState, JoinRequest, MemberId};
-use klamm_model::{truncated, ErrorCode, Now};
+use klamm_model::{ErrorCode, Now, truncated};
 
 impl<T> GroupShard<T> {
     pub(super) fn join(&mut self, now: Now, request: JoinRequest, to: T) {

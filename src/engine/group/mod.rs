@@ -66,8 +66,8 @@ pub use consumer::streams;
 pub use consumer::{
     ClassicMember, ConsumerHeartbeatAnswer, ConsumerHeartbeatRequest, ConsumerRecord,
     ConsumerSettings, CurrentAssignment, DescribedConsumer, DescribedConsumerGroup, GroupEpoch,
-    MemberMetadata, MemberState, MigrationPolicy, Partitions, ResolvedRegex, TargetEpoch, Viewer,
-    JOIN_EPOCH, LEAVE_EPOCH, STATIC_LEAVE_EPOCH,
+    JOIN_EPOCH, LEAVE_EPOCH, MemberMetadata, MemberState, MigrationPolicy, Partitions,
+    ResolvedRegex, STATIC_LEAVE_EPOCH, TargetEpoch, Viewer,
 };
 pub use ids::{GroupId, MemberId};
 pub use messages::{

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::committed::{CommitKind, Offsets, Place};
-use super::context::{write_error, Context};
+use super::context::{Context, write_error};
 use super::rebalance::Group;
 use super::settings::{GROUPS_MAX, NAME_BYTES_MAX, TOMBSTONES_IN_A_BATCH_MAX};
 use super::shard::{GroupShard, Purpose};
@@ -15,7 +15,7 @@ use super::{
 };
 use crate::coordinator::Effect;
 use klamm_model::{ErrorCode, LeaderEpoch, Now, Offset, Timestamp, TopicId};
-use klamm_wire::consumer_protocol::{subscribed_topics, CONSUMER};
+use klamm_wire::consumer_protocol::{CONSUMER, subscribed_topics};
 
 impl<T> GroupShard<T> {
     pub(super) fn commit(&mut self, now: Now, request: CommitRequest, to: T) {

@@ -8,10 +8,10 @@
 
 use std::collections::BTreeMap;
 
+use super::GroupId;
 use super::committed::Place;
 use super::shard::GroupShard;
 use super::stored::CommittedOffset;
-use super::GroupId;
 use klamm_model::Outcome;
 
 /// The pending offsets of one group.

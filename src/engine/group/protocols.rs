@@ -5,8 +5,8 @@ use super::consumer::ConsumerGroup;
 use super::settings::NAME_BYTES_MAX;
 use super::streams::{self, StreamsHeartbeatRequest};
 use super::{
-    Answer, CommitAnswer, GroupId, GroupProtocol, GroupRecord, GroupShard, GroupState, Request,
-    JOIN_EPOCH,
+    Answer, CommitAnswer, GroupId, GroupProtocol, GroupRecord, GroupShard, GroupState, JOIN_EPOCH,
+    Request,
 };
 use klamm_model::{ErrorCode, Refusal};
 

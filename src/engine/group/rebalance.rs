@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::committed::Offsets;
-use super::context::{after, Context, Timer};
+use super::context::{Context, Timer, after};
 use super::member::Member;
 use super::shard::Purpose;
 use super::stored::StoredGroup;

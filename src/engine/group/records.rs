@@ -7,13 +7,13 @@ use std::sync::Arc;
 use bytes::BufMut;
 use uuid::Uuid;
 
-use super::consumer::{share_records, streams, ConsumerRecord};
-use super::stored::{CommittedOffset, StoredGroup, StoredMember};
 use super::GroupProtocol;
+use super::consumer::{ConsumerRecord, share_records, streams};
+use super::stored::{CommittedOffset, StoredGroup, StoredMember};
 use super::{GroupId, MemberId};
 use crate::coordinator::Record;
 use klamm_model::{LeaderEpoch, Offset, Timestamp, TopicId};
-use klamm_wire::fields::{put_bytes, put_nullable, put_string, Reader};
+use klamm_wire::fields::{Reader, put_bytes, put_nullable, put_string};
 use klamm_wire::flexible::{put_compact, put_tagged};
 
 /// The kinds of keys. Kafka treats 0 and 1 the same.

@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::GroupProtocol;
 use super::committed::{CommitKind, Offsets, Place};
 use super::consumer::{ConsumerGroup, ConsumerRecord, ConsumerState};
-use super::context::{write_error, Context, Timer};
+use super::context::{Context, Timer, write_error};
 use super::rebalance::Group;
 use super::settings::METADATA_BYTES_MAX;
-use super::GroupProtocol;
 use super::{Answer, GroupId, GroupRecord, GroupSettings, JoinAnswer, MemberId, Request};
 use crate::coordinator::{Core, Effect};
 use crate::metadata::MetadataImage;

@@ -10,7 +10,7 @@ use super::rebalance::Group;
 use super::shard::Purpose;
 use super::{Answer, GroupState, JoinAnswer, JoinRequest, MemberId};
 use klamm_model::{ErrorCode, Now};
-use klamm_wire::consumer_protocol::{decode_assignment, NamedPartitions, Subscription, CONSUMER};
+use klamm_wire::consumer_protocol::{CONSUMER, NamedPartitions, Subscription, decode_assignment};
 
 impl<T> Group<T> {
     /// Replaces the member `old` with `new`.

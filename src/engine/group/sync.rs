@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::context::{write_error, Context};
+use super::context::{Context, write_error};
 use super::rebalance::Group;
 use super::shard::{GroupShard, Purpose};
 use super::{Answer, GroupState, MemberId, SyncAnswer, SyncRequest};

@@ -47,10 +47,12 @@ fn the_metadata_of_members_are_limited_and_freed_when_they_leave() {
         assert!(effects.is_empty(), "it waits for its first generation");
     }
     let refused = |effects: &[EffectOf<GroupShard<u32>>]| match effects {
-        [Effect::Answer {
-            answer: Answer::Join(answer),
-            ..
-        }] => answer.error,
+        [
+            Effect::Answer {
+                answer: Answer::Join(answer),
+                ..
+            },
+        ] => answer.error,
         [] => ErrorCode::None,
         _ => panic!("something else"),
     };

@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::share_config::check_delay;
-use super::sweep::{of_topic, Sweep, CHANGES_PER_PROPOSAL_MAX};
+use super::sweep::{CHANGES_PER_PROPOSAL_MAX, Sweep, of_topic};
 use super::tier_configs::check_tiering;
 use super::topic_config::check_altered;
 use super::valid_value::list_items;
 use super::{
-    protection, BrokerDefaults, ConfigKey, ConfigKind, MetadataCommand, MetadataImage,
-    MetadataLimits, Partition, Refusal, Topic,
+    BrokerDefaults, ConfigKey, ConfigKind, MetadataCommand, MetadataImage, MetadataLimits,
+    Partition, Refusal, Topic, protection,
 };
 use klamm_model::{BrokerId, ErrorCode};
 

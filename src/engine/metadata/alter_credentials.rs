@@ -8,7 +8,7 @@ use super::alter_acls::check_request_len;
 use super::change::Decided;
 use super::{MetadataCommand, MetadataImage, MetadataLimits, Refusal};
 use klamm_model::{
-    validate_user_name, ErrorCode, ScramCredential, ScramMechanism, SCRAM_ITERATIONS,
+    ErrorCode, SCRAM_ITERATIONS, ScramCredential, ScramMechanism, validate_user_name,
 };
 
 /// The maximum length of a salt. Clients use between 16 and 64 bytes.

@@ -14,7 +14,7 @@ use super::change::{Change, Decided};
 use super::election::settle;
 use super::fence_broker::check_broker;
 use super::narration::list;
-use super::sweep::{of_topic, Sweep};
+use super::sweep::{Sweep, of_topic};
 use super::{BrokerDefaults, BrokerEpoch, BrokerState, MetadataImage, Partition, Refusal};
 use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, PartitionEpoch, PartitionId};
 

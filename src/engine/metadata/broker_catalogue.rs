@@ -3,8 +3,8 @@
 use std::sync::LazyLock;
 
 use super::valid_value::{ConfigKind, Valid};
-use super::{share_catalogue, streams_config};
 use super::{ConfigKey, Refusal, TOPIC_CONFIG_KEYS};
+use super::{share_catalogue, streams_config};
 use klamm_model::ErrorCode;
 
 /// The broker configs that set the throttle rates.

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::alter_configs::{
-    altered, depends_on_configs, difference, replaced, ConfigChange, Configs,
+    ConfigChange, Configs, altered, depends_on_configs, difference, replaced,
 };
 use super::broker_catalogue::{BALANCE_MODE, CORDONED_LOG_DIRS, DEFAULT_REPLICATION_FACTOR};
 use super::config_catalogue::MIN_INSYNC_REPLICAS;

@@ -7,8 +7,8 @@ use super::config_catalogue::MIN_INSYNC_REPLICAS;
 use super::group_configs::GROUP_CONFIG_KEYS;
 use super::internal_topics::InternalTopic;
 use super::{
-    ConfigEntry, ConfigKey, ConfigOrigin, ConfigSynonym, MetadataImage, Refusal,
-    BROKER_CONFIG_KEYS, TOPIC_CONFIG_KEYS,
+    BROKER_CONFIG_KEYS, ConfigEntry, ConfigKey, ConfigOrigin, ConfigSynonym, MetadataImage,
+    Refusal, TOPIC_CONFIG_KEYS,
 };
 use klamm_model::{BrokerId, ErrorCode, TopicId, TopicName};
 

@@ -9,39 +9,39 @@ use serde::{Deserialize, Serialize};
 
 use super::alter_acls::{create_acls, delete_acls};
 use super::alter_configs::{
-    alter_topic_configs, replace_topic_configs, NewTopicConfigs, TopicConfigChanges,
+    NewTopicConfigs, TopicConfigChanges, alter_topic_configs, replace_topic_configs,
 };
-use super::alter_credentials::{alter_credentials, CredentialChange};
-use super::alter_partition::{alter_partition, IsrChange};
-use super::alter_quotas::{alter_quotas, QuotaChange};
+use super::alter_credentials::{CredentialChange, alter_credentials};
+use super::alter_partition::{IsrChange, alter_partition};
+use super::alter_quotas::{QuotaChange, alter_quotas};
 use super::alter_roles::alter_roles;
 use super::broker_configs::{
-    alter_broker_configs, replace_broker_configs, BrokerConfigChanges, NewBrokerConfigs,
+    BrokerConfigChanges, NewBrokerConfigs, alter_broker_configs, replace_broker_configs,
 };
 use super::change_leader::change_leader;
-use super::client_metrics::{alter_subscriptions, SubscriptionChanges};
+use super::client_metrics::{SubscriptionChanges, alter_subscriptions};
 use super::command::VERSION_OF_DYNAMIC_DEFAULTS;
-use super::create_partitions::{create_partitions, NewPartitions};
-use super::create_topics::{create_topics, NewTopic, NewTopicDefaults};
-use super::delete_topics::{delete_topics, TopicRef};
-use super::elect_leaders::{elect_leader, ElectionType};
+use super::create_partitions::{NewPartitions, create_partitions};
+use super::create_topics::{NewTopic, NewTopicDefaults, create_topics};
+use super::delete_topics::{TopicRef, delete_topics};
+use super::elect_leaders::{ElectionType, elect_leader};
 use super::fence_broker::{begin_controlled_shutdown, begin_fencing, fence_broker, unfence_broker};
-use super::give_up_log::{give_up_log, CorruptLog};
-use super::group_configs::{alter_group_configs, GroupConfigChanges};
+use super::give_up_log::{CorruptLog, give_up_log};
+use super::group_configs::{GroupConfigChanges, alter_group_configs};
 use super::metadata_version::{raise_to, raised_for};
 use super::node_ids::reserve_node_id;
 use super::producer_ids::allocate_producer_ids;
 use super::readmit_voter::readmit_voter;
-use super::reassign::{reassign_partition, Reassignment, ReplicationFactor};
-use super::recover_partition::{depose_leader, recover_partition, LossOfRecords, Survey};
-use super::register_broker::{register_broker, BrokerRegistration};
+use super::reassign::{Reassignment, ReplicationFactor, reassign_partition};
+use super::recover_partition::{LossOfRecords, Survey, depose_leader, recover_partition};
+use super::register_broker::{BrokerRegistration, register_broker};
 use super::remote::RemoteCommand;
 use super::restore::RestoredTopic;
 use super::sweep::is_full;
 use super::tier_configs::check_new_topic;
 use super::token_key::set_token_key;
 use super::unregister_broker::unregister_broker;
-use super::voters::{add_voter, remove_voter, QuorumStatus, VoterKey};
+use super::voters::{QuorumStatus, VoterKey, add_voter, remove_voter};
 use super::{
     BrokerDefaults, BrokerEpoch, BrokerState, MetadataCommand, MetadataImage, MetadataLimits,
     Refusal, VERSION_OF_ACCESS, VERSION_OF_QUEUES, VERSION_OF_QUOTAS, VERSION_OF_RECOVERY,

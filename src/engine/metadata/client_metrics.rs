@@ -6,11 +6,11 @@ use std::sync::Arc;
 use regex::Regex;
 use serde::{Deserialize, Serialize};
 
-use super::alter_configs::{altered, difference, ConfigChange, Configs};
-use super::change::{decide_in_turn, Decided};
+use super::alter_configs::{ConfigChange, Configs, altered, difference};
+use super::change::{Decided, decide_in_turn};
 use super::image::ConfigsByName;
 use super::topic_config::check_one;
-use super::valid_value::{list_items, ConfigKind, Valid};
+use super::valid_value::{ConfigKind, Valid, list_items};
 use super::{
     BrokerDefaults, ConfigEntry, ConfigKey, ConfigOrigin, MetadataCommand, MetadataImage,
     MetadataLimits,
@@ -123,7 +123,9 @@ fn check_prefix(prefix: &str) -> Result<(), Refusal> {
     if prefix == ALL_METRICS || !(prefix.contains('*') || prefix.starts_with("kafka_client")) {
         return Ok(());
     }
-    let message = format!("No metric's name begins with {prefix}. Give a prefix such as org.apache.kafka.producer, or * alone.");
+    let message = format!(
+        "No metric's name begins with {prefix}. Give a prefix such as org.apache.kafka.producer, or * alone."
+    );
     Err(Refusal::new(ErrorCode::InvalidConfig, message))
 }
 

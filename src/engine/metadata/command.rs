@@ -40,8 +40,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::broker_catalogue::{DEFAULT_REPLICATION_FACTOR, PLACEMENT_KEYS};
-use super::config_catalogue::is_new_to_earlier_builds;
 use super::config_catalogue::MAX_DECOMPRESSED_BYTES;
+use super::config_catalogue::is_new_to_earlier_builds;
 use super::group_configs::is_newer_group_config;
 use super::internal_topics::InternalTopic;
 use super::mirror_configs::is_mirror_config;

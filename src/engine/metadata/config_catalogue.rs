@@ -4,8 +4,8 @@
 //! effect in Klamm are stored and described like the others. [`ConfigKey::has_effect`] tells them apart.
 
 use super::group_configs::UNUSED_KEYS;
-use super::valid_value::{list_items, ConfigKind, Valid};
-use super::{schema_configs, share_catalogue, Refusal};
+use super::valid_value::{ConfigKind, Valid, list_items};
+use super::{Refusal, schema_configs, share_catalogue};
 use klamm_model::{ErrorCode, MIRROR_CUT_OVER_CONFIG, MIRROR_SOURCE_CONFIG};
 
 /// One config of a topic, broker or group.

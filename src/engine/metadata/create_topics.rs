@@ -10,7 +10,7 @@ use super::placement::Placement;
 use super::protection::check_new_topic;
 use super::topic_config::check_settings;
 use super::{MetadataCommand, MetadataImage, MetadataLimits, Refusal};
-use klamm_model::{plural, BrokerId, ErrorCode, TopicId, TopicName};
+use klamm_model::{BrokerId, ErrorCode, TopicId, TopicName, plural};
 
 /// A requested topic, as in the client's request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -174,7 +174,9 @@ pub(super) fn check_counts(
     let too_many = |message| Err(Refusal::new(ErrorCode::PolicyViolation, message));
     let max = limits.partitions_per_request_max;
     if wanted.saturating_add(already_in_request) > max {
-        let message = format!("Excessively large number of partitions per request: {max} at most. Add the others with further requests, such as `klamm topic alter --partitions`.");
+        let message = format!(
+            "Excessively large number of partitions per request: {max} at most. Add the others with further requests, such as `klamm topic alter --partitions`."
+        );
         return too_many(message);
     }
     let max = limits.partitions_per_cluster_max;

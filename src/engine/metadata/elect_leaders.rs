@@ -4,8 +4,8 @@
 use serde::{Deserialize, Serialize};
 
 use super::change::Decided;
-use super::election::{settle, Election};
-use super::sweep::{of_topic, Sweep};
+use super::election::{Election, settle};
+use super::sweep::{Sweep, of_topic};
 use super::{BrokerDefaults, MetadataImage, Partition, Refusal, Topic};
 use klamm_model::{BrokerId, ErrorCode, TopicPartition};
 

@@ -8,9 +8,9 @@
 use serde::{Deserialize, Serialize};
 
 use super::change::Decided;
-use super::election::{settle, Terms};
-use super::fence_broker::{check_broker, HasKept};
-use super::sweep::{of_topic, Sweep};
+use super::election::{Terms, settle};
+use super::fence_broker::{HasKept, check_broker};
+use super::sweep::{Sweep, of_topic};
 use super::{BrokerDefaults, BrokerEpoch, MetadataImage, PartitionChange, Refusal};
 use klamm_model::{BrokerId, ErrorCode, PartitionId};
 

@@ -4,8 +4,8 @@ use std::sync::LazyLock;
 
 use serde::{Deserialize, Serialize};
 
-use super::alter_configs::{altered, difference, ConfigChange, Configs};
-use super::change::{decide_in_turn, Decided};
+use super::alter_configs::{ConfigChange, Configs, altered, difference};
+use super::change::{Decided, decide_in_turn};
 use super::share_catalogue as share;
 use super::streams_config as streams;
 use super::topic_config::check_one;

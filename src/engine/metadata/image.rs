@@ -13,11 +13,11 @@ use super::command::VERSION_OF_FENCING;
 use super::remote::RemoteState;
 use super::topics::Topics;
 use super::voters::Voters;
-use super::{Partition, ProposalId, ReplicaCounts, Topic, TopicDelta, METADATA_VERSION};
+use super::{METADATA_VERSION, Partition, ProposalId, ReplicaCounts, Topic, TopicDelta};
 use crate::access::Access;
 use crate::quota::Quotas;
 use klamm_model::{
-    host_port, BrokerId, ClusterId, DirectoryId, Incarnation, PartitionId, TopicId, TopicPartition,
+    BrokerId, ClusterId, DirectoryId, Incarnation, PartitionId, TopicId, TopicPartition, host_port,
 };
 
 /// The listener on which nodes are clients of each other. Its endpoint is a node's address for the other nodes. Earlier

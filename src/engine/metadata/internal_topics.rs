@@ -5,14 +5,14 @@
 
 use uuid::{Builder, Version};
 
-use super::create_topics::NewTopic;
 use super::VERSION_OF_QUEUES;
+use super::create_topics::NewTopic;
 use super::{MetadataImage, VERSION_OF_CONNECT, VERSION_OF_TRANSACTIONS};
-use klamm_model::{
-    TopicId, AUDIT_TOPIC, CONNECT_OFFSETS_TOPIC, CONNECT_TOPIC, OFFSETS_TOPIC, SCHEMAS_TOPIC,
-    SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC,
-};
 use ConfigValue::{Derived, Fixed};
+use klamm_model::{
+    AUDIT_TOPIC, CONNECT_OFFSETS_TOPIC, CONNECT_TOPIC, OFFSETS_TOPIC, SCHEMAS_TOPIC,
+    SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC, TopicId,
+};
 
 /// As in Kafka. Small segments are compacted earlier, so that coordinators load faster.
 const COORDINATOR_SEGMENT_BYTES: &str = "104857600";
@@ -58,7 +58,10 @@ pub static INTERNAL_TOPICS: &[InternalTopic] = &[
         configs: &[
             ("cleanup.policy", Fixed("compact")),
             ("segment.bytes", Fixed(COORDINATOR_SEGMENT_BYTES)),
-            ("min.insync.replicas", Derived(|node, replicas| node.transactions_min_in_sync.min(replicas).into())),
+            (
+                "min.insync.replicas",
+                Derived(|node, replicas| node.transactions_min_in_sync.min(replicas).into()),
+            ),
             ("unclean.leader.election.enable", Fixed("false")),
             ("compression.type", Fixed("uncompressed")),
         ],
@@ -103,9 +106,15 @@ pub static INTERNAL_TOPICS: &[InternalTopic] = &[
             ("retention.bytes", Fixed("-1")),
             // A day. Events are deleted in whole segments.
             ("segment.ms", Fixed("86400000")),
-            ("max.message.bytes", Derived(|node, _| node.audit_batch_bytes_max)),
+            (
+                "max.message.bytes",
+                Derived(|node, _| node.audit_batch_bytes_max),
+            ),
             ("message.timestamp.type", Fixed("LogAppendTime")),
-            ("min.insync.replicas", Derived(|_, replicas| (replicas - 1).clamp(1, 2).into())),
+            (
+                "min.insync.replicas",
+                Derived(|_, replicas| (replicas - 1).clamp(1, 2).into()),
+            ),
             ("unclean.leader.election.enable", Fixed("false")),
         ],
     },
@@ -334,8 +343,10 @@ mod tests {
         ] {
             assert_eq!(
                 describe(name),
-                format!("v8 1x2 cleanup.policy=compact segment.bytes=4194304 segment.ms=86400000 delete.retention.ms={retention} \
-                 max.message.bytes=1048588 min.insync.replicas=1 unclean.leader.election.enable=false")
+                format!(
+                    "v8 1x2 cleanup.policy=compact segment.bytes=4194304 segment.ms=86400000 delete.retention.ms={retention} \
+                 max.message.bytes=1048588 min.insync.replicas=1 unclean.leader.election.enable=false"
+                )
             );
             assert!(InternalTopic::of(name, id).is_none());
         }

@@ -85,7 +85,7 @@ pub use broker_catalogue::BROKER_CONFIG_KEYS;
 pub use broker_defaults::BrokerDefaults;
 pub use broker_list::BrokerList;
 pub use command::{
-    MetadataCommand, PartitionChange, METADATA_VERSION, VERSION_OF_ACCESS, VERSION_OF_CONNECT,
+    METADATA_VERSION, MetadataCommand, PartitionChange, VERSION_OF_ACCESS, VERSION_OF_CONNECT,
     VERSION_OF_QUEUES, VERSION_OF_QUOTAS, VERSION_OF_RECOVERY, VERSION_OF_TIERING,
     VERSION_OF_TRANSACTIONS, VERSION_OF_VOTER_CHANGES,
 };

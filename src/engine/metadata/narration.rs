@@ -6,7 +6,7 @@ use std::fmt::Display;
 use super::remote::RemoteCommand;
 use super::{BrokerState, MetadataCommand, MetadataImage, PartitionChange};
 use klamm_model::{
-    plural, quota_value, Acl, BrokerId, PatternType, Permission, RoleChange, TopicId,
+    Acl, BrokerId, PatternType, Permission, RoleChange, TopicId, plural, quota_value,
 };
 
 /// The most partitions whose changes are described one by one. The loss of a broker may change thousands.
@@ -62,24 +62,51 @@ impl Narrator<'_> {
                 format!("readmitted voter {voter} with metadata directory {directory}")
             }
             SetVoters { voters, .. } => format!("changed the voters to {}", list(voters.keys())),
-            Remote(RemoteCommand::Register { broker, .. }) => format!("broker {broker} has the cluster's bucket"),
-            Remote(RemoteCommand::Unregister { broker }) => format!("broker {broker} no longer has the cluster's bucket"),
-            Remote(RemoteCommand::Forget { topic }) => format!("purged the objects of the deleted topic with id {topic}"),
+            Remote(RemoteCommand::Register { broker, .. }) => {
+                format!("broker {broker} has the cluster's bucket")
+            }
+            Remote(RemoteCommand::Unregister { broker }) => {
+                format!("broker {broker} no longer has the cluster's bucket")
+            }
+            Remote(RemoteCommand::Forget { topic }) => {
+                format!("purged the objects of the deleted topic with id {topic}")
+            }
             ReserveNodeId { id } => format!("reserved the id {id} for a new node"),
-            CreateTopic { name, id, partitions, configs } => new_topic(name, *id, partitions, configs),
+            CreateTopic {
+                name,
+                id,
+                partitions,
+                configs,
+            } => new_topic(name, *id, partitions, configs),
             DeleteTopic { id } => format!("deleted topic {} (id {id})", self.name(*id)),
             AddPartitions { id, partitions, .. } => {
                 let added = plural(partitions.len(), "partition");
                 format!("added {added} to topic {}", self.name(*id))
             }
-            SetTopicConfigs { id, set, removed } => configs(format!("topic {}", self.name(*id)), set, removed),
-            SetBrokerConfigs { broker, set, removed } => {
+            SetTopicConfigs { id, set, removed } => {
+                configs(format!("topic {}", self.name(*id)), set, removed)
+            }
+            SetBrokerConfigs {
+                broker,
+                set,
+                removed,
+            } => {
                 let brokers = broker.map_or("all brokers".into(), |id| format!("broker {id}"));
                 configs(brokers, set, removed)
             }
-            SetGroupConfigs { group, set, removed } => configs(format!("group {group:?}"), set, removed),
-            SetMetricsSubscription { name, set, removed } => configs(format!("the subscription {name:?} to client metrics"), set, removed),
-            ChangePartitionLeader { partition, leader, .. } => {
+            SetGroupConfigs {
+                group,
+                set,
+                removed,
+            } => configs(format!("group {group:?}"), set, removed),
+            SetMetricsSubscription { name, set, removed } => configs(
+                format!("the subscription {name:?} to client metrics"),
+                set,
+                removed,
+            ),
+            ChangePartitionLeader {
+                partition, leader, ..
+            } => {
                 let change = PartitionChange {
                     partition: partition.partition,
                     leader: Some(*leader),
@@ -87,10 +114,14 @@ impl Narrator<'_> {
                 };
                 return self.describe_partitions(partition.topic_id, &[change]);
             }
-            ChangePartitions { topic, changes } => return self.describe_partitions(*topic, changes),
+            ChangePartitions { topic, changes } => {
+                return self.describe_partitions(*topic, changes);
+            }
             // Routine, and of no consequence for anybody.
             AllocateProducerIds { .. } | Remote(_) => return,
-            SetCredential { user, mechanism, .. } => {
+            SetCredential {
+                user, mechanism, ..
+            } => {
                 format!("set the {} password of user {user:?}", mechanism.name())
             }
             DeleteCredential { user, mechanism } => {
@@ -98,7 +129,10 @@ impl Narrator<'_> {
             }
             CreateAcl { acl } => return self.describe_acls("created", std::slice::from_ref(acl)),
             DeleteAcls { acls } => return self.describe_acls("deleted", acls),
-            SetQuotas { entity, thousandths } => {
+            SetQuotas {
+                entity,
+                thousandths,
+            } => {
                 let quotas = thousandths.iter().map(|(kind, limit)| match limit {
                     Some(limit) => format!("{kind}={}", quota_value(*limit)),
                     None => format!("no {kind}"),
@@ -107,7 +141,9 @@ impl Narrator<'_> {
             }
             ChangeRole { change } => membership(change),
             SetTokenKey { replace: false, .. } => "created the key that signs tokens".into(),
-            SetTokenKey { replace: true, .. } => "replaced the key that signs tokens, which revokes all tokens".into(),
+            SetTokenKey { replace: true, .. } => {
+                "replaced the key that signs tokens, which revokes all tokens".into()
+            }
         };
         self.sentences.push(sentence);
     }

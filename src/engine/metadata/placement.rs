@@ -13,7 +13,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{MetadataImage, Refusal, ReplicaCounts, Topic};
-use klamm_model::{join, BrokerId, ErrorCode};
+use klamm_model::{BrokerId, ErrorCode, join};
 
 /// The replicas on a broker.
 struct Load {

@@ -2,9 +2,9 @@
 
 use super::alter_configs::Configs;
 use super::config_catalogue::{CLEANUP_POLICY, MAX_MESSAGE_BYTES};
-use super::internal_topics::{is_private_name, InternalTopic, Partitions};
+use super::internal_topics::{InternalTopic, Partitions, is_private_name};
 use super::{BrokerDefaults, CleanupPolicy, Refusal, Topic, TopicConfig};
-use klamm_model::{ErrorCode, SchemaRules, TopicId, SCHEMAS_TOPIC};
+use klamm_model::{ErrorCode, SCHEMAS_TOPIC, SchemaRules, TopicId};
 
 /// The least time that tombstones are kept, and that the clocks of two nodes may differ: an hour.
 const MARGIN_MS_MIN: i64 = 60 * 60 * 1000;

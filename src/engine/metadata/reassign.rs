@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use super::change::Decided;
 use super::create_topics::check_assignment;
 use super::election::settle;
-use super::sweep::{of_topic, Sweep};
+use super::sweep::{Sweep, of_topic};
 use super::{BrokerDefaults, BrokerList, MetadataImage, Partition, Refusal, Topic, TopicConfig};
 use klamm_model::{BrokerId, ErrorCode, TopicPartition};
 

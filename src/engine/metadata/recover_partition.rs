@@ -15,10 +15,10 @@
 use serde::{Deserialize, Serialize};
 
 use super::change::Decided;
-use super::elect_leaders::{partition_to_elect_for, ElectionType};
-use super::election::{difference, settle, Election};
+use super::elect_leaders::{ElectionType, partition_to_elect_for};
+use super::election::{Election, difference, settle};
 use super::narration::list;
-use super::sweep::{of_topic, Sweep};
+use super::sweep::{Sweep, of_topic};
 use super::{BrokerDefaults, BrokerList, MetadataImage, Partition, Refusal};
 use crate::replica::LogTail;
 use klamm_model::{

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::fence_broker::{take_away, HasKept, Loss};
+use super::fence_broker::{HasKept, Loss, take_away};
 use super::metadata_version::check_knows;
-use super::sweep::{is_full, Sweep};
+use super::sweep::{Sweep, is_full};
 use super::{
     Broker, BrokerDefaults, BrokerEpoch, BrokerState, Endpoint, MetadataCommand, MetadataImage,
     Refusal,

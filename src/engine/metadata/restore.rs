@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::alter_configs::Configs;
 use super::broker_catalogue::DEFAULT_REPLICATION_FACTOR;
 use super::change::{ChangeSettings, Decided};
-use super::create_topics::{create_topics, NewTopic};
+use super::create_topics::{NewTopic, create_topics};
 use super::mirror_configs::is_mirror_config;
 use super::remote::RemoteCommand;
 use super::{BrokerDefaults, BrokerEpoch, MetadataCommand, MetadataImage, Refusal, Topic};
@@ -31,7 +31,9 @@ impl RestoredTopic {
     pub(super) fn decide(&self, image: &MetadataImage, settings: &ChangeSettings) -> Decided {
         let (topic_id, name) = (self.topic.id, &self.topic.name);
         if image.was_deleted(topic_id) || image.remote().deleted.contains_key(&topic_id) {
-            let message = format!("The topic {name} was restored and deleted again. Skip it, or restore it as a single topic.");
+            let message = format!(
+                "The topic {name} was restored and deleted again. Skip it, or restore it as a single topic."
+            );
             return Err(Refusal::new(ErrorCode::InvalidRequest, message));
         }
         let request = std::slice::from_ref(&self.topic);

@@ -1,7 +1,7 @@
 //! The catalogue of the configs for queues.
 
-use super::valid_value::{ConfigKind, Valid};
 use super::ConfigKey;
+use super::valid_value::{ConfigKind, Valid};
 use klamm_model::queue::{DEAD_LETTER_TOPIC_CONFIG, OFFSET_RESET_CONFIG};
 
 /// The topic config that lets share groups write dead letters to it.

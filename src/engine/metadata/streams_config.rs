@@ -1,6 +1,6 @@
 //! The configs of streams groups (KIP-1071).
 
-use super::valid_value::{list_items, ConfigKind, Valid};
+use super::valid_value::{ConfigKind, Valid, list_items};
 use super::{ConfigKey, MetadataImage};
 
 pub static GROUP_KEYS: &[&ConfigKey] = &[

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use super::election::{settle, Election, Terms};
+use super::election::{Election, Terms, settle};
 use super::fence_broker::Loss;
 use super::{
     BrokerDefaults, MetadataCommand, MetadataImage, Partition, PartitionChange, Topic, TopicConfig,

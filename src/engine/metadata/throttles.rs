@@ -6,10 +6,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::MetadataImage;
 use super::broker_catalogue::{FOLLOWER_THROTTLED_RATE, LEADER_THROTTLED_RATE};
 use super::config_catalogue::FOLLOWER_THROTTLED_REPLICAS;
 use super::valid_value::list_items;
-use super::MetadataImage;
 use crate::replica::ThrottleRates;
 use klamm_model::BrokerId;
 

@@ -135,7 +135,9 @@ fn check_limits(set: &Configs, defaults: &BrokerDefaults) -> Result<(), String> 
             ));
         }
         if local != total && is_true(set, "remote.log.copy.disable") {
-            return Err(format!("With remote.log.copy.disable=true, local.retention.{unit} must be -2 or equal retention.{unit}."));
+            return Err(format!(
+                "With remote.log.copy.disable=true, local.retention.{unit} must be -2 or equal retention.{unit}."
+            ));
         }
     }
     Ok(())

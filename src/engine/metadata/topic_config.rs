@@ -14,8 +14,8 @@ use super::share_config::delay_ms_max;
 use super::throttles::ThrottledReplicas;
 use super::valid_value::{invalid, list_items};
 use super::{
-    BrokerDefaults, ConfigEntry, ConfigKey, ConfigOrigin, MetadataLimits, Refusal, TierConfig,
-    Topic, TOPIC_CONFIG_KEYS,
+    BrokerDefaults, ConfigEntry, ConfigKey, ConfigOrigin, MetadataLimits, Refusal,
+    TOPIC_CONFIG_KEYS, TierConfig, Topic,
 };
 use crate::replica::FlushLimits;
 use klamm_model::{ErrorCode, RetentionLimits, SchemaRules};

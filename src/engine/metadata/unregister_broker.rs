@@ -1,8 +1,8 @@
 //! UnregisterBroker: removes the registration of a broker that is permanently gone (KIP-631).
 
 use super::broker_catalogue::CORDONED_LOG_DIRS;
-use super::fence_broker::{take_away, HasKept, Loss};
-use super::sweep::{is_full, Sweep};
+use super::fence_broker::{HasKept, Loss, take_away};
+use super::sweep::{Sweep, is_full};
 use super::{BrokerDefaults, MetadataCommand, MetadataImage, Refusal};
 use klamm_model::{BrokerId, ErrorCode};
 

@@ -1,8 +1,8 @@
 //! Validation of config values, with Kafka's rules and error messages.
 
+use super::OffsetReset;
 use super::schema_configs::{parse_strategy, parse_validation};
 use super::throttles::ThrottledReplicas;
-use super::OffsetReset;
 
 /// The type of a config value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -8,5 +8,5 @@ mod quotas;
 #[cfg(test)]
 mod tests;
 
-pub use bucket::{portion_bytes, QuotaBucket, TokenBucket};
+pub use bucket::{QuotaBucket, TokenBucket, portion_bytes};
 pub use quotas::{EntityQuotas, Quota, Quotas, Scope};

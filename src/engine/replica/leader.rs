@@ -8,7 +8,7 @@ mod tests;
 use std::collections::VecDeque;
 
 use super::progress::Progress;
-use super::{check_epoch, Ack, Epochs, FlushLimits, Membership, Mismatch, ReadableReplica};
+use super::{Ack, Epochs, FlushLimits, Membership, Mismatch, ReadableReplica, check_epoch};
 use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, Offset, ReplicaSelector, Uptime};
 
 pub use isr::IsrProposal;

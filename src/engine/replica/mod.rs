@@ -58,10 +58,10 @@ pub use leader::{
     Acks, Commit, CommitRule, IsrProposal, LeaderReplica, LeaderStart, Pace, PushPlan, Released,
 };
 pub use log_tail::LogTail;
-pub use nearest::{nearest, reachable_rack, ReadableReplica, ReplicaSelector};
+pub use nearest::{ReadableReplica, ReplicaSelector, nearest, reachable_rack};
 pub use readers::{Readers, Waiter};
 pub use throttle::{Reservation, Throttle, ThrottleRates, ThrottledPush};
-pub use turns::{pause_after, CatchUpTurns, CATCH_UP_PUSHES_MAX, CATCH_UP_PUSH_BYTES_MAX};
+pub use turns::{CATCH_UP_PUSH_BYTES_MAX, CATCH_UP_PUSHES_MAX, CatchUpTurns, pause_after};
 pub use verification::{FencingToken, Verifications};
 
 /// A partition's replicas, according to the metadata.

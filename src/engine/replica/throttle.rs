@@ -233,9 +233,11 @@ mod tests {
         );
         assert_eq!(throttle.reserve(held(3, true, true), now, || "third"), None);
         // Broker 4 has no rate of its own, and this push isn't subject to the leader's.
-        assert!(throttle
-            .reserve(held(4, false, true), now, || "free")
-            .is_some());
+        assert!(
+            throttle
+                .reserve(held(4, false, true), now, || "free")
+                .is_some()
+        );
         assert_eq!(
             throttle.reserve(held(3, false, true), now, || "behind"),
             None
@@ -265,9 +267,11 @@ mod tests {
         assert_eq!(throttle.next_due(now), None);
         throttle.set_rates(&ThrottleRates::default(), now);
         assert_eq!(throttle.due(now).len(), 1);
-        assert!(throttle
-            .reserve(held(2, true, true), now, || "new")
-            .is_some());
+        assert!(
+            throttle
+                .reserve(held(2, true, true), now, || "new")
+                .is_some()
+        );
     }
 
     #[test]

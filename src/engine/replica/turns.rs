@@ -183,7 +183,7 @@ mod tests {
                 if plan.pace == Pace::CatchUp && !self.has_turn(number) {
                     return;
                 }
-                let end = Offset((plan.push.offset.0 + PUSH_LEN).min(log.0 .0));
+                let end = Offset((plan.push.offset.0 + PUSH_LEN).min(log.0.0));
                 replica.sent(FOLLOWER, end, 1 << 20, NOW);
                 partition.sent += 1;
                 self.queue.push_back((number, end.0, plan.pace));

@@ -181,10 +181,12 @@ mod tests {
         verifications
             .admit_marker(PRODUCER, V1, token(1, 4))
             .unwrap();
-        assert!(verifications
-            .answered(PRODUCER, Ok(token(1, 5)), None)
-            .1
-            .is_err());
+        assert!(
+            verifications
+                .answered(PRODUCER, Ok(token(1, 5)), None)
+                .1
+                .is_err()
+        );
     }
 
     #[test]
@@ -200,11 +202,15 @@ mod tests {
             .answered(PRODUCER, Ok(token(1, 5)), None)
             .1
             .unwrap();
-        assert!(verifications
-            .admit_marker(PRODUCER, V2, token(1, 4))
-            .is_err());
-        assert!(verifications
-            .admit_marker(PRODUCER, V2, token(1, 6))
-            .is_ok());
+        assert!(
+            verifications
+                .admit_marker(PRODUCER, V2, token(1, 4))
+                .is_err()
+        );
+        assert!(
+            verifications
+                .admit_marker(PRODUCER, V2, token(1, 6))
+                .is_ok()
+        );
     }
 }

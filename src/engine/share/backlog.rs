@@ -1,7 +1,7 @@
 //! The records of a share-partition that wait: for a member, for their time, or for an earlier record of their key.
 
 use std::cmp::Reverse;
-use std::collections::{btree_map::Entry, BTreeMap, BinaryHeap, VecDeque};
+use std::collections::{BTreeMap, BinaryHeap, VecDeque, btree_map::Entry};
 use std::num::NonZeroU64;
 use std::ops::Range;
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use super::stored::{next_batch, Part, Snapshot, Stored};
+use super::stored::{Part, Snapshot, Stored, next_batch};
 use super::{Answer, Fence, Operation, Span};
 use klamm_model::{ErrorCode, LeaderEpoch, Offset, PartitionId, Timestamp, TopicId};
 

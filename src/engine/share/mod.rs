@@ -32,6 +32,6 @@ pub use messages::{Answer, EpochHistory, Fence, Mark, Operation, Request, Summar
 pub use partition::{
     Acknowledgements, Acquired, Counts, DeadLetters, Scanned, SharePartition, Wanted,
 };
-pub use records::{restored_share_state, StateRecord};
+pub use records::{StateRecord, restored_share_state};
 pub use shard::StateShard;
 pub use spans::{Cause, RecordState, Span, Spans};

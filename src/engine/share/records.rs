@@ -11,7 +11,7 @@ use super::{Cause, Fence, RecordState, Span, Spans};
 use crate::coordinator::Record;
 use crate::metadata::MetadataImage;
 use klamm_model::{LeaderEpoch, Offset, PartitionId, Timestamp, TopicId};
-use klamm_wire::fields::{put_string, Reader};
+use klamm_wire::fields::{Reader, put_string};
 use klamm_wire::flexible::{put_array, put_tagged};
 
 const SNAPSHOT_KEY: i16 = 0;

@@ -93,7 +93,7 @@ impl<T> Group<T> {
                 if (mark.epoch, mark.loaded) != (now.epoch, now.loaded)
                     || mark.requests < self.touched =>
             {
-                return false
+                return false;
             }
             Operation::Initialize(_) | Operation::Reset(..) | Operation::Delete(..) => {
                 self.touched = now.requests

@@ -12,9 +12,9 @@ use serde::{Deserialize, Serialize};
 use super::close::End;
 use super::sleep::Reason;
 use super::{Effect, Supervision};
+use crate::metadata::Partition;
 use crate::metadata::alter_partition::{IsrChange, IsrMember, IsrOutcome};
 use crate::metadata::change::Decided;
-use crate::metadata::Partition;
 use klamm_model::{BrokerId, Incarnation, LeaderEpoch, LogSummary, Offset, PartitionId};
 
 /// The most partitions of one round.
@@ -329,8 +329,10 @@ mod tests {
             })
         };
         assert!([(5, 9, 3), (7, 9, 3)].into_iter().all(matches));
-        assert!(![(5, 8, 3), (5, 10, 3), (5, 9, 2), (4, 9, 3)]
-            .into_iter()
-            .any(matches));
+        assert!(
+            ![(5, 8, 3), (5, 10, 3), (5, 9, 2), (4, 9, 3)]
+                .into_iter()
+                .any(matches)
+        );
     }
 }

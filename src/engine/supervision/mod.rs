@@ -60,7 +60,7 @@ pub use comparison::{Answer, Answers, Question};
 pub use effect::{Assignment, Cleanup, Effect, ExistingReplica, IfLost, LastUser, OpenError, Role};
 pub use reconcile::has_moved_away;
 pub use repair::Verdict;
-use replica::{LocalReplica, Phase, GIVE_UP_DELAY, RESTART_BACKOFF};
+use replica::{GIVE_UP_DELAY, LocalReplica, Phase, RESTART_BACKOFF};
 pub use report::Reporting;
 pub use sleep::{Asleep, SleepOutcome, SleepSettings};
 use sleep::{Schedule, Sleeper};

@@ -7,7 +7,7 @@ use super::close::End;
 use super::replica::{LocalReplica, Phase};
 use super::{Assignment, Cleanup, Effect, ExistingReplica, IfLost, Role, Supervision};
 use crate::metadata::internal_topics::InternalTopic;
-use crate::metadata::{partition_ids_of, MetadataImage, Partition, Topic, TopicConfig, TopicDelta};
+use crate::metadata::{MetadataImage, Partition, Topic, TopicConfig, TopicDelta, partition_ids_of};
 use crate::replica::Protection;
 use klamm_model::{BrokerId, Incarnation, PartitionId, TopicId};
 

@@ -3,8 +3,8 @@
 use super::close::End;
 use super::replica::Phase;
 use super::{Role, Supervision};
-use crate::metadata::recover_partition::LogReport;
 use crate::metadata::Partition;
+use crate::metadata::recover_partition::LogReport;
 use klamm_model::{BrokerId, Offset, PartitionId};
 
 /// The supervisor's part of a report.

@@ -185,7 +185,7 @@ impl Policy<'_> {
         {
             Some(manifest) => manifest,
             None if remote.tier().is_some() => {
-                return Err("the leader's log doesn't continue the records in the bucket".into())
+                return Err("the leader's log doesn't continue the records in the bucket".into());
             }
             None => Manifest {
                 key: self.key,
@@ -199,7 +199,9 @@ impl Policy<'_> {
         match committed.end < local.start {
             true => Err(format!(
                 "offsets {} to {} are neither in the bucket nor on the leader: elect a replica that has them, or delete the records before offset {}",
-                committed.end, local.start + -1, local.start
+                committed.end,
+                local.start + -1,
+                local.start
             )),
             false => Ok(committed),
         }

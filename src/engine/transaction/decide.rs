@@ -1,8 +1,8 @@
 //! The answer to each request in each state of a transactional id. These functions change nothing.
 
 use super::{
-    AddPartitions, Answer, End, Init, Replaced, TransactionMetadata, TransactionSettings,
-    TransactionState, EPOCH_MAX, ID_BYTES_MAX,
+    AddPartitions, Answer, EPOCH_MAX, End, ID_BYTES_MAX, Init, Replaced, TransactionMetadata,
+    TransactionSettings, TransactionState,
 };
 use klamm_model::{
     ErrorCode, Outcome, ProducerIdentity, Refusal, TopicPartition, TransactionVersion,

@@ -7,8 +7,8 @@ use super::decide::{self, Decided, Decision};
 use super::records::{partitions_size_max, size_max};
 use super::shard::{Context, Purpose};
 use super::{
-    Answer, Replaced, Request, TransactionMetadata, TransactionRecord, TransactionState,
-    TransactionalId, PARTITIONS_MAX, WAIT_MS_MAX,
+    Answer, PARTITIONS_MAX, Replaced, Request, TransactionMetadata, TransactionRecord,
+    TransactionState, TransactionalId, WAIT_MS_MAX,
 };
 use crate::coordinator::{Effect, Markers};
 use klamm_model::{

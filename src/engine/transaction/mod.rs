@@ -34,7 +34,7 @@ mod tests;
 
 pub use connections::ConnectionId;
 pub use messages::{AddPartitions, Answer, End, Init, Listed, Request};
-pub use metadata::{Predecessor, Replaced, TransactionMetadata, TransactionState, EPOCH_MAX};
+pub use metadata::{EPOCH_MAX, Predecessor, Replaced, TransactionMetadata, TransactionState};
 pub use records::TransactionRecord;
 pub use shard::{Purpose, TransactionShard};
 

@@ -10,7 +10,7 @@ use bytes::BufMut;
 use super::{Predecessor, Replaced, TransactionMetadata, TransactionState, TransactionalId};
 use crate::coordinator::Record;
 use klamm_model::{ProducerIdentity, Timestamp, TopicName, TopicPartition, TransactionVersion};
-use klamm_wire::fields::{put_string, Reader};
+use klamm_wire::fields::{Reader, put_string};
 use klamm_wire::flexible::{put_array, put_compact, put_tagged, put_varint};
 
 const KEY_VERSION: i16 = 0;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::decide::check_init;
 use super::entry::Entry;
 use super::{
-    Answer, Listed, Request, TransactionRecord, TransactionSettings, TransactionalId, IDS_MAX,
+    Answer, IDS_MAX, Listed, Request, TransactionRecord, TransactionSettings, TransactionalId,
 };
 use crate::coordinator::{Core, Effect, LoadedPartition};
 use crate::replica::FencingToken;

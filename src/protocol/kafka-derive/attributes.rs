@@ -58,7 +58,7 @@ impl FieldAttributes {
                     return Err(Error::new(
                         name.span(),
                         "expected `nullable`, `default` or `tag`",
-                    ))
+                    ));
                 }
             }
             if !input.is_empty() {

@@ -6,7 +6,7 @@ use proc_macro2::TokenStream;
 use quote::quote;
 use syn::{Data, DataStruct, DeriveInput, Error, Ident, Result, Type};
 
-use crate::attributes::{is_adapted, FieldAttributes};
+use crate::attributes::{FieldAttributes, is_adapted};
 
 /// A field and its attributes.
 struct DescribedField<'a> {

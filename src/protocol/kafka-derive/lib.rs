@@ -33,7 +33,7 @@ mod attributes;
 mod generate;
 
 use proc_macro::TokenStream;
-use syn::{parse_macro_input, DeriveInput};
+use syn::{DeriveInput, parse_macro_input};
 
 /// See the crate's documentation.
 #[proc_macro_derive(Kafka, attributes(kafka))]

@@ -3,9 +3,9 @@
 use bytes::Bytes;
 use klamm_wire::varint;
 
+use crate::EncodeError;
 use crate::frame::Segments;
 use crate::sink::Sink;
-use crate::EncodeError;
 
 /// Writes one message of one version.
 pub struct Encoder {

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use thiserror::Error;
 
 use super::{DecodeError, Decoder, Encoder, Field, NullableField, Tag};
-use crate::{api_versions, ApiKey, EncodeError, Request, RequestHeader, Response, Segments};
+use crate::{ApiKey, EncodeError, Request, RequestHeader, Response, Segments, api_versions};
 use klamm_model::ErrorCode;
 
 /// The header of a request.

@@ -20,9 +20,9 @@ mod tests;
 pub use decoder::{DecodeError, Decoder, Tag};
 pub use encoder::Encoder;
 pub use field::{
-    decode_nullable_struct, decode_option, encode_nullable_struct, encode_option, is_same, Adapt,
-    Field, NullableField,
+    Adapt, Field, NullableField, decode_nullable_struct, decode_option, encode_nullable_struct,
+    encode_option, is_same,
 };
 pub use message::{
-    decode_request, encode_request, encode_response, response_body, KafkaError, KafkaHeader,
+    KafkaError, KafkaHeader, decode_request, encode_request, encode_response, response_body,
 };

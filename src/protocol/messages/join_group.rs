@@ -4,8 +4,8 @@
 use klamm_kafka_derive::Kafka;
 use serde::{Deserialize, Serialize};
 
-use crate::kafka::Adapt;
 use crate::Opaque;
+use crate::kafka::Adapt;
 use klamm_model::ErrorCode;
 
 /// Identifies this API as a type.

@@ -2,15 +2,15 @@
 //! aren't copied.
 
 use bytes::Bytes;
-use serde::de::DeserializeOwned;
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 use thiserror::Error;
 
 use crate::codec::EncodeError;
 use crate::deserializer;
 use crate::frame::Segments;
 use crate::records::with_frame;
-use crate::scan::{scan, Payload, ScanError, REQUEST_VALUES_MAX};
+use crate::scan::{Payload, REQUEST_VALUES_MAX, ScanError, scan};
 use crate::sink::Sink;
 
 /// Why a body can't be read.

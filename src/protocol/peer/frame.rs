@@ -19,11 +19,11 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 
-use super::fields::{malformed, Fields};
+use super::fields::{Fields, malformed};
 use super::refusal::{Refusal, RefusalCode};
 use super::{Kind, PeerFrameError};
-use crate::frame::{split_frame, Segments, FRAME_LENGTH_BYTES};
 use crate::Pieces;
+use crate::frame::{FRAME_LENGTH_BYTES, Segments, split_frame};
 use klamm_model::cut_message;
 use klamm_record::checksum::crc32c_append;
 

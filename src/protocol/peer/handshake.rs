@@ -35,13 +35,13 @@ use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
 use uuid::Uuid;
 
-use super::fields::{malformed, Fields};
+use super::fields::{Fields, malformed};
 use super::frame_builder::FrameBuilder;
 use super::refusal::{Refusal, RefusalCode};
 use super::{Lane, PeerFrameError};
 use crate::frame::split_frame;
-use crate::scan::{scan, Payload};
-use klamm_model::{cut_message, BrokerId, ClusterId, Incarnation};
+use crate::scan::{Payload, scan};
+use klamm_model::{BrokerId, ClusterId, Incarnation, cut_message};
 
 /// Largest frame from a peer that isn't authenticated.
 pub const HANDSHAKE_FRAME_BYTES_MAX: usize = 4 * 1024;

@@ -32,12 +32,11 @@ use std::ops::RangeInclusive;
 use super::frame::FrameError;
 use super::scan::ScanError;
 
-pub use body::{decode_body, encode_body, BodyError};
+pub use body::{BodyError, decode_body, encode_body};
 pub use frame::{CallError, CallErrorCode, FrameReader, FrameWriter, Message, Outgoing};
 pub use handshake::{
-    decode_ready, decode_welcome, ready, split_handshake_frame, welcome, Challenge,
-    HandshakeFrameError, Hello, PeerSecret, Proof, SessionKeys, Transcript,
-    HANDSHAKE_FRAME_BYTES_MAX,
+    Challenge, HANDSHAKE_FRAME_BYTES_MAX, HandshakeFrameError, Hello, PeerSecret, Proof,
+    SessionKeys, Transcript, decode_ready, decode_welcome, ready, split_handshake_frame, welcome,
 };
 pub use refusal::{Refusal, RefusalCode};
 

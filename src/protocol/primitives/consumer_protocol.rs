@@ -6,7 +6,7 @@
 
 use bytes::{BufMut, Bytes};
 
-use crate::fields::{put_bytes, put_nullable, put_string, Reader};
+use crate::fields::{Reader, put_bytes, put_nullable, put_string};
 
 /// The protocol type of Kafka's consumers.
 pub const CONSUMER: &str = "consumer";

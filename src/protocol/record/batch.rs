@@ -22,8 +22,8 @@ use std::ops::Range;
 use bytes::{Buf, BufMut, Bytes};
 use thiserror::Error;
 
-use super::{checksum, RefusedRecords};
-use klamm_model::{plural, ErrorCode, LeaderEpoch, Offset, Timestamp};
+use super::{RefusedRecords, checksum};
+use klamm_model::{ErrorCode, LeaderEpoch, Offset, Timestamp, plural};
 
 pub use klamm_model::TimestampType;
 
@@ -51,7 +51,9 @@ pub enum RecordError {
     #[error("the batch has magic {0}, but only record batch format 2 is supported")]
     Magic(i8),
     /// The batch was changed since its producer built it.
-    #[error("the batch is corrupt: its stored CRC-32C is {says:#010x}, but the computed one is {is:#010x}")]
+    #[error(
+        "the batch is corrupt: its stored CRC-32C is {says:#010x}, but the computed one is {is:#010x}"
+    )]
     Checksum {
         /// The CRC-32C in the header.
         says: u32,

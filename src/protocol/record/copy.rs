@@ -139,7 +139,7 @@ fn is_gap(header: &BatchHeader) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{filter, BatchBuilder, Codec, Filtered, Retention};
+    use crate::{BatchBuilder, Codec, Filtered, Retention, filter};
     use klamm_model::Timestamp;
 
     const ANY_SIZE: usize = 1 << 20;

@@ -1,7 +1,7 @@
 //! The headers that delay a record's delivery to share groups.
 
-use klamm_model::queue::{DELAY_HEADER, DELIVER_AT_HEADER};
 use klamm_model::Timestamp;
+use klamm_model::queue::{DELAY_HEADER, DELIVER_AT_HEADER};
 
 use crate::RecordView;
 

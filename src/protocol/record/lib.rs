@@ -26,14 +26,14 @@ mod walk;
 mod tests;
 
 pub use batch::{Attributes, Batch, BatchHeader, Codec, RecordError, TimestampType};
-pub use builder::{restamp, sequence_after, BatchBuilder, Header, ProducerStamp};
-pub use compression::{decompress, Compression};
+pub use builder::{BatchBuilder, Header, ProducerStamp, restamp, sequence_after};
+pub use compression::{Compression, decompress};
 pub use copy::validate_copy;
-pub use filter::{filter, EmptyBatch, Filtered, Removed, Retention};
+pub use filter::{EmptyBatch, Filtered, Removed, Retention, filter};
 pub use iter::{BatchRecords, Headers, RecordIter, RecordView};
 pub use refused::{RecordFault, RefusedRecord, RefusedRecords};
 pub use rewrite::compress_as;
-pub use validate::{validate, validate_within, Checked, KeyRule, Limits, TimestampRule, Unread};
+pub use validate::{Checked, KeyRule, Limits, TimestampRule, Unread, validate, validate_within};
 
 /// Another name for [`Retention`], for programs that use it.
 pub type Fate = Retention;

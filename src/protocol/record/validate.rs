@@ -9,10 +9,10 @@
 
 use bytes::Bytes;
 
-use super::compression::{has_linked_blocks, with_reader, Chunks};
+use super::compression::{Chunks, has_linked_blocks, with_reader};
 use super::refused::{RecordFault, RefusedRecords};
 use super::rewrite::{reencode, with_header};
-use super::walk::{walk, walk_in_place, InPlace, Offsets, RecordInfo, Source, Streamed, Summary};
+use super::walk::{InPlace, Offsets, RecordInfo, Source, Streamed, Summary, walk, walk_in_place};
 use super::{Batch, BatchHeader, Codec, RecordError, TimestampType};
 use klamm_model::Timestamp;
 

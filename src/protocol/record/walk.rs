@@ -1,7 +1,7 @@
 //! Checks the lengths, offsets and timestamps of a batch's records, but not their content.
 
-use super::compression::Chunks;
 use super::RecordError;
+use super::compression::Chunks;
 use klamm_model::plural;
 use klamm_wire::varint::{self, VarintError};
 

@@ -7,9 +7,9 @@ use std::sync::{Arc, Mutex};
 use subtle::ConstantTimeEq;
 
 use super::node::{NodeKey, Proofs};
-use super::scram::{salted_password, ClientFirst};
-use super::{oauth, plain, random_token, Mechanism, SaslError};
-use klamm_model::{lock, ScramMechanism};
+use super::scram::{ClientFirst, salted_password};
+use super::{Mechanism, SaslError, oauth, plain, random_token};
+use klamm_model::{ScramMechanism, lock};
 
 /// What a client logs in with. Clones are cheap, and `Debug` shows no secret.
 #[derive(Clone)]

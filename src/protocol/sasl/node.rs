@@ -9,8 +9,8 @@ use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
 use subtle::ConstantTimeEq;
 
-use super::{random_token, token, SaslError};
-use klamm_model::{ScramCredential, SCRAM_ITERATIONS};
+use super::{SaslError, random_token, token};
+use klamm_model::{SCRAM_ITERATIONS, ScramCredential};
 
 /// A key that only the nodes of a cluster have. `Debug` doesn't show it.
 #[derive(Clone)]

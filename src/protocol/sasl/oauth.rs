@@ -9,7 +9,7 @@
 //! does the login fail.
 
 use super::scram::unescape;
-use super::{text, SaslError};
+use super::{SaslError, text};
 
 /// The server's answer to a token that it doesn't accept.
 pub const REFUSAL: &[u8] = br#"{"status":"invalid_token"}"#;

@@ -1,6 +1,6 @@
 //! PLAIN (RFC 4616): one message with the user's name and password.
 
-use super::{text, SaslError};
+use super::{SaslError, text};
 
 /// The client's message.
 pub fn message(user: &str, password: &str) -> Vec<u8> {

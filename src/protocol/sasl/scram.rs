@@ -7,14 +7,14 @@
 //! server: v=signature
 //! ```
 
-use base64::prelude::{Engine, BASE64_STANDARD};
+use base64::prelude::{BASE64_STANDARD, Engine};
 use hmac::{Hmac, KeyInit, Mac};
 use pbkdf2::pbkdf2_hmac_array;
 use sha2::{Digest, Sha256, Sha512};
 use subtle::ConstantTimeEq;
 
-use super::{random_token, text, SaslError};
-use klamm_model::{ScramCredential, ScramMechanism, SCRAM_ITERATIONS};
+use super::{SaslError, random_token, text};
+use klamm_model::{SCRAM_ITERATIONS, ScramCredential, ScramMechanism};
 
 /// No channel binding and no authorization id; and the same in base64.
 const HEADER: &str = "n,,";

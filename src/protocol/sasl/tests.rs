@@ -1,9 +1,9 @@
 //! Both sides of each mechanism against each other, and against the RFC's example.
 
-use base64::prelude::{Engine, BASE64_STANDARD};
+use base64::prelude::{BASE64_STANDARD, Engine};
 
 use super::node::{NodeKey, Proofs};
-use super::scram::{credential, is_password, salted_password, ClientFirst};
+use super::scram::{ClientFirst, credential, is_password, salted_password};
 use super::*;
 use klamm_model::ScramCredential;
 

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use async_raft::raft::Entry;
 
-use crate::codec::{encode, LogBatch};
 use crate::RaftError;
+use crate::codec::{LogBatch, encode};
 use klamm_storage::meta::{MetaBatch, VALUE_BYTES_MAX};
 
 /// Followed by the index (8 bytes) and the part's number (2 bytes).

@@ -3,16 +3,16 @@
 use std::io::Cursor;
 use std::sync::atomic::Ordering;
 
+use async_raft::RaftStorage;
 use async_raft::async_trait::async_trait;
 use async_raft::raft::{Entry, MembershipConfig};
 use async_raft::storage::{CurrentSnapshotData, HardState, InitialState};
-use async_raft::RaftStorage;
 
-use super::{Fault, Parts, Storage, SMALL_WRITE_BYTES};
+use super::{Fault, Parts, SMALL_WRITE_BYTES, Storage};
+use crate::RaftError;
 use crate::codec::{Applied, LogBatch};
 use crate::log::Log;
 use crate::pre_vote::PreVoteOutcome;
-use crate::RaftError;
 
 #[async_trait]
 impl RaftStorage<LogBatch, Applied> for Storage {

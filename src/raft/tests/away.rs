@@ -1,21 +1,21 @@
 //! The log stays bounded while a voter is away, and the voter can return.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::Ordering;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use tempfile::TempDir;
 
-use super::cluster::{three_voters, Cluster};
+use super::cluster::{Cluster, three_voters};
 use super::create;
 use super::voters::{prepare, prepare_in, topic};
+use crate::RaftSettings;
 use crate::codec::decode;
 use crate::log::LogPosition;
 use crate::rpc::{Part, Reply};
 use crate::state_copy::{CopyKind, CopyServer, StateCopy};
 use crate::storage::Storage;
-use crate::RaftSettings;
-use klamm_engine::metadata::{MetadataCommand, METADATA_VERSION};
+use klamm_engine::metadata::{METADATA_VERSION, MetadataCommand};
 use klamm_model::BrokerId;
 use klamm_storage::meta::MetaStore;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
 
-use super::cluster::{three_voters, voters, Cluster, TIMEOUT};
+use super::cluster::{Cluster, TIMEOUT, three_voters, voters};
 use super::create;
 use super::voters::await_quorum;
 use crate::{Leadership, ProposeError, Quorum, QuorumReplica, RaftSettings};

@@ -14,11 +14,11 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout, Instant};
+use tokio::time::{Instant, sleep, timeout};
 use uuid::Uuid;
 
 use super::changes::toggle;
-use super::cluster::{voters, Cluster, NetworkFaults, SharedRandom};
+use super::cluster::{Cluster, NetworkFaults, SharedRandom, voters};
 use super::damage::damage;
 use super::{copy, create};
 use crate::{ProposeError, Raft, RaftSettings};

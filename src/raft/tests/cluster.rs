@@ -11,7 +11,7 @@ use futures_util::FutureExt;
 use tempfile::TempDir;
 use tokio::runtime;
 use tokio::sync::{oneshot, watch};
-use tokio::task::{spawn_blocking, JoinHandle};
+use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::{sleep, timeout};
 
 use super::oracle::Oracle;

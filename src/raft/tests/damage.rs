@@ -10,7 +10,7 @@ use tokio::time::timeout;
 
 use super::changes::has_topic;
 use super::chaos::number_of;
-use super::cluster::{three_voters, Cluster, SharedRandom, TIMEOUT};
+use super::cluster::{Cluster, SharedRandom, TIMEOUT, three_voters};
 use super::voters::await_quorum;
 use super::wiped::followers;
 use super::{copy, create, image, lead, settings, start_with};

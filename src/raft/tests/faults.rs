@@ -1,8 +1,8 @@
 //! Bugs of async-raft 0.6.1 that are worked around outside the guard. Without its workaround, each
 //! test fails. The table in [`crate::guard`] lists the tests of all others.
 
-use std::sync::atomic::Ordering;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use async_raft::raft::{AppendEntriesResponse, ConflictOpt, VoteResponse};
@@ -11,7 +11,7 @@ use tempfile::TempDir;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-use super::cluster::{three_voters, Cluster, TIMEOUT};
+use super::cluster::{Cluster, TIMEOUT, three_voters};
 use super::voters::prepare_in;
 use super::{create, entry};
 use crate::codec::{decode, encode};

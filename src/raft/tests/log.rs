@@ -5,9 +5,9 @@ use tempfile::TempDir;
 use uuid::Uuid;
 
 use super::{create, entry, open_storage};
+use crate::RaftError;
 use crate::codec::LogBatch;
 use crate::log::{Log, LogPosition};
-use crate::RaftError;
 use klamm_engine::metadata::MetadataCommand;
 use klamm_model::TopicId;
 use klamm_storage::meta::{MetaBatch, MetaStore};
@@ -38,10 +38,12 @@ async fn each_entry_of_the_own_log_is_applied_once() {
     let image = storage.state().images().borrow().clone();
     assert_eq!((image.topic_count(), image.version()), (3, 3));
     // An entry that isn't in the log can't be applied.
-    assert!(storage
-        .apply_entry_to_state_machine(&5, &strange)
-        .await
-        .is_err());
+    assert!(
+        storage
+            .apply_entry_to_state_machine(&5, &strange)
+            .await
+            .is_err()
+    );
     assert!(storage.fault().borrow().is_some());
 }
 

@@ -10,11 +10,11 @@ use bytes::Bytes;
 use tempfile::TempDir;
 use uuid::Uuid;
 
-use crate::codec::{encode, LogBatch, LoggedProposal};
+use crate::codec::{LogBatch, LoggedProposal, encode};
 use crate::storage::Storage;
 use crate::{Leadership, NoPeers, Raft, RaftSettings};
 use klamm_engine::metadata::{
-    Endpoint, MetadataCommand, MetadataImage, ProposalId, SessionId, METADATA_VERSION,
+    Endpoint, METADATA_VERSION, MetadataCommand, MetadataImage, ProposalId, SessionId,
 };
 use klamm_model::{BrokerId, Incarnation, TopicId};
 use klamm_storage::meta::MetaStore;

@@ -1,8 +1,8 @@
 //! Observers: nodes without a vote.
 
-use tokio::time::{sleep, timeout, Duration};
+use tokio::time::{Duration, sleep, timeout};
 
-use super::cluster::{three_voters, voters, Cluster, TIMEOUT};
+use super::cluster::{Cluster, TIMEOUT, three_voters, voters};
 use super::create;
 use super::voters::topic;
 use crate::{Leadership, ProposeError, RaftSettings};

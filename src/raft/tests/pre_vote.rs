@@ -3,11 +3,11 @@
 
 use std::time::Duration;
 
-use super::cluster::{three_voters, voters, Cluster};
+use super::cluster::{Cluster, three_voters, voters};
 use super::{create, lead};
+use crate::RaftSettings;
 use crate::codec::{decode, encode};
 use crate::rpc::{Greeted, Lead};
-use crate::RaftSettings;
 use klamm_model::BrokerId;
 
 /// Timeouts that hold on a busy machine too.

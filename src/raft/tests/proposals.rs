@@ -6,7 +6,7 @@ use std::sync::Arc;
 use tempfile::TempDir;
 use uuid::Uuid;
 
-use super::{create, image, lead, open_storage, settings, start, NODE};
+use super::{NODE, create, image, lead, open_storage, settings, start};
 use crate::{Leadership, NoPeers, ProposeError, Raft, RaftError, RaftSettings};
 use klamm_engine::metadata::MetadataCommand;
 use klamm_model::{BrokerId, TopicId};

@@ -4,8 +4,8 @@ use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use async_raft::storage::HardState;
 use async_raft::RaftStorage;
+use async_raft::storage::HardState;
 use tempfile::TempDir;
 use uuid::Uuid;
 

@@ -6,11 +6,11 @@ use tempfile::TempDir;
 use uuid::Uuid;
 
 use super::{create, image, lead, register, settings, start_with};
+use crate::RaftSettings;
 use crate::log::LogPosition;
 use crate::snapshot::Snapshots;
 use crate::storage::Storage;
-use crate::RaftSettings;
-use klamm_engine::metadata::{MetadataCommand, MetadataImage, METADATA_VERSION};
+use klamm_engine::metadata::{METADATA_VERSION, MetadataCommand, MetadataImage};
 use klamm_model::TopicId;
 use klamm_storage::meta::{MetaBatch, MetaStore};
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 
-use super::cluster::{voters, Cluster, TIMEOUT};
+use super::cluster::{Cluster, TIMEOUT, voters};
 use super::{create, lead};
 use klamm_model::BrokerId;
 

@@ -3,13 +3,13 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use async_raft::storage::HardState;
 use async_raft::RaftStorage;
+use async_raft::storage::HardState;
 use bytes::Bytes;
 use tokio::time::{sleep, timeout};
 
 use super::chaos::number_of;
-use super::cluster::{three_voters, Cluster, TIMEOUT};
+use super::cluster::{Cluster, TIMEOUT, three_voters};
 use super::{create, entry};
 use crate::rpc::{Part, Request};
 use crate::storage::Storage;

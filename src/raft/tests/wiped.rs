@@ -5,7 +5,7 @@ use std::time::Duration;
 use tempfile::TempDir;
 use tokio::time::sleep;
 
-use super::cluster::{three_voters, Cluster};
+use super::cluster::{Cluster, three_voters};
 use super::create;
 use crate::RaftSettings;
 use klamm_model::{BrokerId, TopicId};

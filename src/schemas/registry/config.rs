@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use crate::records::Unknown;
-use crate::{lenient, ApiError, Metadata, RuleSet};
+use crate::{ApiError, Metadata, RuleSet, lenient};
 
 /// Which earlier versions a new one has to get along with, and in which direction.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

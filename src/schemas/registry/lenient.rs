@@ -3,7 +3,7 @@
 
 use serde::de::value::{MapDeserializer, SeqDeserializer};
 use serde::de::{DeserializeOwned, Error as _, IntoDeserializer, Unexpected, Visitor};
-use serde::{forward_to_deserialize_any, Deserializer};
+use serde::{Deserializer, forward_to_deserialize_any};
 use serde_json::{Error, Value};
 
 use crate::ApiError;

@@ -10,7 +10,7 @@ use klamm_schema::protobuf::ProtobufSchema;
 use klamm_schema::{Reference, Schema, SchemaError, SchemaType};
 
 use crate::state::State;
-use crate::{names, ApiError, SchemaReference};
+use crate::{ApiError, SchemaReference, names};
 
 /// Of the texts that are remembered parsed, with those that they refer to, in two halves. A parsed schema is some ten times
 /// as large as its text.

@@ -11,7 +11,7 @@ use serde_json::Value;
 use thiserror::Error;
 
 use crate::answer::is_empty;
-use crate::content::{type_name, Content};
+use crate::content::{Content, type_name};
 use crate::json::{null_as_default, to_bytes};
 use crate::state::Version;
 use crate::{ApiError, Config, Metadata, Mode, RuleSet, SchemaReference};
@@ -104,7 +104,7 @@ impl Key {
                 return Err(RecordError::Unreadable {
                     part: "key",
                     reason: format!("its magic byte is {}", fields.magic),
-                })
+                });
             }
             "SCHEMA" => Key::Schema(subject, fields.version.unwrap_or_default()),
             "CONFIG" => Key::Config(subject),

@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use serde::{Deserialize, Deserializer, Serialize};
 
+use crate::ApiError;
 use crate::content::Hasher;
 use crate::json::null_as_default;
 use crate::records::Unknown;
-use crate::ApiError;
 
 /// In characters.
 const NAME_MAX: usize = 256;

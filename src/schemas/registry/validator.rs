@@ -3,8 +3,8 @@
 //! A schema counts while it is a version of the subject that isn't deleted, not even softly. Subjects are those of the
 //! default context, or what they are an alias of.
 
-use std::collections::btree_map::{BTreeMap, Entry};
 use std::collections::BTreeSet;
+use std::collections::btree_map::{BTreeMap, Entry};
 use std::ops::Deref;
 use std::sync::Arc;
 
@@ -12,10 +12,10 @@ use klamm_model::{SchemaRule, SchemaValidation, SubjectNameStrategy};
 use klamm_schema::{Framed, RecordPart, Schema, SchemaError, SchemaIdentifier};
 use thiserror::Error;
 
+use crate::Registry;
 use crate::content::Guid;
 use crate::names::{self, DEFAULT_CONTEXT};
 use crate::state::Version;
-use crate::Registry;
 
 /// The largest JSON text that is validated. Parsed, it can take 30 times as much memory.
 const JSON_BYTES_MAX: usize = 4 << 20;

@@ -17,9 +17,7 @@ pub enum SerdesError {
     #[error("{1} ({0})")]
     Refused(u32, String),
     /// The registry refused a request from which the "password" or "token" was withheld for lack of TLS.
-    #[error(
-        "{0}. The {1} wasn't sent, because the registry's address doesn't begin with https://"
-    )]
+    #[error("{0}. The {1} wasn't sent, because the registry's address doesn't begin with https://")]
     LoginWithheld(Box<SerdesError>, &'static str),
     /// The source doesn't have this subject.
     #[error("there is no subject {0}")]

@@ -110,7 +110,7 @@ impl PlainFormat {
                 hex::decode(word.trim_start_matches("0x")).map_err(|it| it.to_string())?
             }
             PlainFormat::MessagePack => {
-                return Err("a value has several encodings, so give its bytes in hex".into())
+                return Err("a value has several encodings, so give its bytes in hex".into());
             }
         })
     }

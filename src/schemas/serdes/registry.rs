@@ -268,10 +268,9 @@ impl RegistryClient {
             return Ok(self.send(request).await?.json()?);
         };
         let path = ["subjects", subject, "versions", &version.to_string()];
-        Ok(vec![self
-            .send(Request::delete(&path, query))
-            .await?
-            .json()?])
+        Ok(vec![
+            self.send(Request::delete(&path, query)).await?.json()?,
+        ])
     }
 
     async fn send(&self, request: Request) -> Result<Response, RestError> {

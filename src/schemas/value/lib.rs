@@ -8,5 +8,5 @@ pub mod json;
 mod logical;
 
 pub use decimal::{Decimal, DecimalError};
-pub use digits::{java_text, Digits};
+pub use digits::{Digits, java_text};
 pub use logical::{Logical, Scalar, Typed, Unit};

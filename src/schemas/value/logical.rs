@@ -1,8 +1,8 @@
 //! Logical types: decimals and times that are stored as numbers, bytes or text.
 
-use jiff::civil::{date, Date, DateTime, Time};
-use jiff::fmt::temporal::Pieces;
 use jiff::SignedDuration;
+use jiff::civil::{Date, DateTime, Time, date};
+use jiff::fmt::temporal::Pieces;
 use klamm_wire::varint;
 
 use crate::Decimal;
@@ -145,7 +145,7 @@ impl Logical {
                     if scale > PRINTED_DIGITS_MAX
                         || decimal.unscaled().bits() > 4 * PRINTED_DIGITS_MAX as u64 =>
                 {
-                    return None
+                    return None;
                 }
                 scale @ ..0 => format!("{}E+{}", decimal.unscaled(), -scale),
                 _ => decimal.to_string(),

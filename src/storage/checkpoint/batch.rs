@@ -9,7 +9,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::CheckpointJob;
-use crate::fs::{parent_of, remove_if_there, replace_unsynced, Volume, TEMPORARY_SUFFIX};
+use crate::fs::{TEMPORARY_SUFFIX, Volume, parent_of, remove_if_there, replace_unsynced};
 
 /// Writes as many of the checkpoints as it can, which makes their [`CheckpointJob::run`] return at once. The others are
 /// left to that call, as are all after an error.

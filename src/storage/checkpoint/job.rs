@@ -5,12 +5,12 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use super::{LogCheckpoint, Segments, CHECKPOINT_FILE};
-use crate::fs::{parent_of, read_all, remove_if_there, replace_file, FileSystem, RemovedFile};
+use super::{CHECKPOINT_FILE, LogCheckpoint, Segments};
+use crate::fs::{FileSystem, RemovedFile, parent_of, read_all, remove_if_there, replace_file};
 use crate::lease::Lease;
 use crate::log::record_start;
 use crate::log_marker::LogMarker;
-use klamm_model::{lock, Offset};
+use klamm_model::{Offset, lock};
 
 /// State shared by the checkpoint jobs of one log. An older checkpoint must not overwrite a newer
 /// one, and files are removed only after a checkpoint that doesn't need them is on disk.

@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::{read_text, storage, DataDirError};
-use crate::fs::{replace_file, FileSystem};
+use super::{DataDirError, read_text, storage};
+use crate::fs::{FileSystem, replace_file};
 use klamm_record::checksum::crc32c;
 
 const CHECKSUM_PREFIX: &str = "\ncrc32c=";

@@ -4,8 +4,8 @@
 
 use std::path::Path;
 
-use super::{checked, read_text, storage, value_of, DataDir, DataDirError, Layout, IDENTITY_FILE};
-use crate::fs::{parent_of, read_all, replace_file, FileSystem};
+use super::{DataDir, DataDirError, IDENTITY_FILE, Layout, checked, read_text, storage, value_of};
+use crate::fs::{FileSystem, parent_of, read_all, replace_file};
 use klamm_model::{BrokerId, ClusterId};
 
 /// The backup overrules the identity file, so a future layout must change the version in both.

@@ -4,8 +4,8 @@ use std::io;
 use std::path::Path;
 
 use super::identity::with_value;
-use super::{read_text, value_of, DataDirError, IDENTITY_FILE};
-use crate::fs::{read_if_there, replace_file, FileSystem};
+use super::{DataDirError, IDENTITY_FILE, read_text, value_of};
+use crate::fs::{FileSystem, read_if_there, replace_file};
 
 /// Earlier releases know only the plain layout, and refuse any other. A clean shutdown restores it.
 #[derive(Clone, Copy)]

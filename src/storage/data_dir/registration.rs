@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use super::{checked, read_text, storage, value_of, DataDir, DataDirError};
-use crate::fs::{remove_if_there, replace_file, FileSystem};
+use super::{DataDir, DataDirError, checked, read_text, storage, value_of};
+use crate::fs::{FileSystem, remove_if_there, replace_file};
 use crate::replica_table::TABLE_FILE;
 use klamm_model::Incarnation;
 

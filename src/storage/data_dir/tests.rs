@@ -1,7 +1,7 @@
 //! Tests of `data_dir`.
 
 use super::*;
-use crate::fs::{parent_of, read_all, FaultyFs, RealFs};
+use crate::fs::{FaultyFs, RealFs, parent_of, read_all};
 use klamm_model::{BrokerId, ClusterId, TopicId};
 
 const DATA: &str = "/data";

@@ -3,7 +3,7 @@
 use std::io::IoSlice;
 use std::path::Path;
 
-use super::{parent_of, read_all, remove_if_there, FaultyFs, FileSystem, Random};
+use super::{FaultyFs, FileSystem, Random, parent_of, read_all, remove_if_there};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Damage {

@@ -24,7 +24,7 @@ use self::inode::{Inode, PAGE};
 use self::names::Names;
 use self::state::{Faults, State};
 use super::Random;
-use klamm_model::{lock, Timestamp};
+use klamm_model::{Timestamp, lock};
 
 /// The file system. Clones share it.
 #[derive(Clone)]

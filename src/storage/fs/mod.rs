@@ -41,7 +41,7 @@ pub use faulty::{FaultyFs, Io};
 #[cfg(any(test, feature = "chaos"))]
 pub use random::Random;
 pub(crate) use real::drop_cache;
-pub use real::{free_in_background, RealFs, RemovedFile};
+pub use real::{RealFs, RemovedFile, free_in_background};
 pub(crate) use send::Generation;
 pub use send::VerifiedRange;
 

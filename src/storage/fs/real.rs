@@ -9,11 +9,11 @@ use std::sync::{Arc, OnceLock};
 use std::thread;
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
-use rustix::fs::{flock, FlockOperation};
+use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
 
-use super::volume::{write_back, RealVolume};
-use super::{sync_failed, File, FileSystem, Lock, Space, Volume};
+use super::volume::{RealVolume, write_back};
+use super::{File, FileSystem, Lock, Space, Volume, sync_failed};
 use klamm_model::Timestamp;
 use klamm_platform::platform;
 

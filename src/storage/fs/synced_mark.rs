@@ -16,8 +16,8 @@ use std::sync::{Arc, Mutex, Weak};
 use rustix::fs::XattrFlags;
 
 use super::real::RealFile;
-use super::{block_start, full_disk, File};
-use klamm_model::{lock, Timestamp};
+use super::{File, block_start, full_disk};
+use klamm_model::{Timestamp, lock};
 
 /// The attribute's name. Its value is a decimal number of bytes.
 const ATTRIBUTE: &str = "user.klamm.synced";

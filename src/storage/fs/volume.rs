@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::{fs, io};
 
-use super::{sync_failed, Volume};
+use super::{Volume, sync_failed};
 use klamm_platform::platform;
 
 /// Whether [`write_back`] has ever failed. The kernel reports some errors of metadata to only one caller, so no later one

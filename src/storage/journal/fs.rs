@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, Weak};
 
 use super::Journal;
-use crate::fs::{sync_failed, File, FileSystem, Lock, RemovedFile, Space, Volume};
-use klamm_model::{lock, Timestamp};
+use crate::fs::{File, FileSystem, Lock, RemovedFile, Space, Volume, sync_failed};
+use klamm_model::{Timestamp, lock};
 
 /// Makes the journal forget a file before it is truncated, renamed, replaced or removed.
 #[derive(Debug)]

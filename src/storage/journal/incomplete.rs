@@ -9,10 +9,10 @@ use std::ffi::OsStr;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::format::FileId;
 use super::JOURNAL_DIR;
-use crate::data_dir::{storage, DataDirError, Registration, LOGS_DIR};
-use crate::fs::{parent_of, read_all, read_if_there, replace_file, FileSystem};
+use super::format::FileId;
+use crate::data_dir::{DataDirError, LOGS_DIR, Registration, storage};
+use crate::fs::{FileSystem, parent_of, read_all, read_if_there, replace_file};
 use crate::replica_table::{self, TABLE_FILE};
 
 const EXTENSION: &str = "incomplete";

@@ -28,7 +28,7 @@ use std::{fmt, io, mem};
 use self::format::Entry;
 use self::writer::Writer;
 use crate::data_dir::DataDirError;
-use crate::fs::{is_failed_sync, File, FileSystem};
+use crate::fs::{File, FileSystem, is_failed_sync};
 use klamm_model::lock;
 
 pub use self::fs::JournaledFs;

@@ -8,13 +8,13 @@ use std::io;
 use std::io::ErrorKind::{InvalidData, NotFound, UnexpectedEof};
 use std::path::{Path, PathBuf};
 
+use super::JOURNAL_DIR;
 use super::format::{Entry, FileId};
 use super::incomplete::{flag_of_segment, flags_by_journal, flags_of_awake_logs, set_flag};
-use super::restore::{is_read_error, restore, Copies};
+use super::restore::{Copies, is_read_error, restore};
 use super::writer::remove_in_order;
-use super::JOURNAL_DIR;
-use crate::data_dir::{storage, DataDirError, Layout, Registration};
-use crate::fs::{is_failed_sync, parent_of, FileSystem};
+use crate::data_dir::{DataDirError, Layout, Registration, storage};
+use crate::fs::{FileSystem, is_failed_sync, parent_of};
 use crate::log::read_readable;
 use klamm_model::plural;
 
@@ -194,7 +194,7 @@ fn replay_again(
         let flag = flag_of_segment(data_dir, &file);
         match flags.contains(&flag).then(|| restore(fs, &file, copies)) {
             Some(Err(source)) if is_failed_sync(&source) => {
-                return Err(DataDirError::Replay { file, source })
+                return Err(DataDirError::Replay { file, source });
             }
             Some(Err(_)) => drop(flags.remove(&flag)),
             _ => {}

@@ -4,7 +4,7 @@ use std::io::ErrorKind::{InvalidData, UnexpectedEof};
 use std::io::{self, IoSlice};
 use std::path::Path;
 
-use crate::fs::{is_unreadable, File, FileSystem};
+use crate::fs::{File, FileSystem, is_unreadable};
 use klamm_record::{Batch, BatchHeader};
 
 /// The positions and bytes of one file's copies, ascending.

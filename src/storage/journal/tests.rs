@@ -1,11 +1,11 @@
 //! The journal with plain files. `log/tests/power_loss.rs` tests it with a log.
 
 use std::io::IoSlice;
-use std::sync::mpsc::{channel, Receiver};
+use std::sync::mpsc::{Receiver, channel};
 
 use super::*;
 use crate::data_dir::{DataDir, Identity};
-use crate::fs::{create_dir_durably, parent_of, read_all, replace_file, FaultyFs};
+use crate::fs::{FaultyFs, create_dir_durably, parent_of, read_all, replace_file};
 use klamm_model::{BrokerId, ClusterId, Incarnation};
 
 const DATA: &str = "/data";
@@ -228,10 +228,11 @@ fn copies_for_a_missing_file_are_kept_but_never_replayed() {
     rig.put(0, "new");
     let rig = rig.crash();
     assert_eq!(rig.read(&path(0)), "new");
-    assert!(rig
-        .journal_files()
-        .iter()
-        .any(|file| rig.read(file).contains("the only copy")));
+    assert!(
+        rig.journal_files()
+            .iter()
+            .any(|file| rig.read(file).contains("the only copy"))
+    );
 }
 
 #[test]

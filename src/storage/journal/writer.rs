@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
-use super::format::FileId;
 use super::JOURNAL_DIR;
+use super::format::FileId;
 use crate::data_dir::Layout;
 use crate::fs::reserve::check_room;
-use crate::fs::{parent_of, remove_if_there, File, FileSystem};
+use crate::fs::{File, FileSystem, parent_of, remove_if_there};
 
 /// A small commit extends the file with zeros to a multiple of this, which makes the next syncs cheaper (ADR 0015).
 const ZEROS_BYTES: usize = 64 << 10;

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use super::producer_state::Undo;
 use super::{AppendError, AppendedBatch, Log, LogError};
 use klamm_model::{LeaderEpoch, Offset, Timestamp};
-use klamm_record::{checksum, Batch, BatchHeader, TimestampType};
+use klamm_record::{Batch, BatchHeader, TimestampType, checksum};
 
 /// The end of the fields that the leader stamps: base offset, length and leader epoch.
 pub(super) const STAMP_END: usize = 16;

@@ -4,10 +4,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::producer_snapshots::remove_superseded;
-use super::segment::{segment_path, SNAPSHOT_SUFFIX};
+use super::segment::{SNAPSHOT_SUFFIX, segment_path};
 use super::{Log, LogError, SyncJob};
 use crate::checkpoint::CheckpointJob;
-use crate::fs::{replace_unsynced, File, FileSystem};
+use crate::fs::{File, FileSystem, replace_unsynced};
 use klamm_model::Offset;
 
 /// The last job of a log. It waits for the disk, so it runs on another thread, and many logs are

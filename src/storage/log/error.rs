@@ -7,7 +7,7 @@ use rustix::io::Errno;
 use thiserror::Error;
 
 use super::producer_state::PRODUCERS_ADMITTED_MAX;
-use super::segment::{OffsetPosition, LOG_SUFFIX};
+use super::segment::{LOG_SUFFIX, OffsetPosition};
 use super::transactions::OPEN_TRANSACTIONS_MAX;
 use crate::fs::is_failed_sync;
 use crate::syncer::DiskError;
@@ -221,7 +221,9 @@ pub enum AppendError {
     #[error("the partition has {OPEN_TRANSACTIONS_MAX} open transactions, which is the limit")]
     TooManyTransactions,
     /// The batch is from one producer too many.
-    #[error("{PRODUCERS_ADMITTED_MAX} idempotent producers have recently written to the partition, which is the limit")]
+    #[error(
+        "{PRODUCERS_ADMITTED_MAX} idempotent producers have recently written to the partition, which is the limit"
+    )]
     TooManyProducers,
     /// A newer leader has already written to the log.
     #[error("leader epoch {got} is stale: the log has records from epoch {current}")]

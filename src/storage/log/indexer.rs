@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::index::{Entry, IndexWriter, OffsetEntry, TimeEntry};
-use super::segment::{relative, segment_path, LargestTimestamp, OffsetPosition};
+use super::segment::{LargestTimestamp, OffsetPosition, relative, segment_path};
 use crate::fs::{File, FileSystem};
 use klamm_model::Offset;
 use klamm_record::BatchHeader;

@@ -6,9 +6,9 @@
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
-use super::scan::{Check, Step};
-use super::segment::{bases_of, segment_path, OffsetPosition, LOG_SUFFIX};
 use super::LogError;
+use super::scan::{Check, Step};
+use super::segment::{LOG_SUFFIX, OffsetPosition, bases_of, segment_path};
 use crate::fs::FileSystem;
 use klamm_model::Offset;
 use klamm_record::BatchHeader;

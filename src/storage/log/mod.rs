@@ -80,7 +80,7 @@ pub use compaction::{
 pub use direct::TailCache;
 pub use error::{AppendError, LogError};
 pub use files::{Excerpt, Fingerprints, Gap, Known, LogFiles, Patch, Scan, Source, Survey};
-pub use inspect::{inspect, BadBytes, InspectedBatch};
+pub use inspect::{BadBytes, InspectedBatch, inspect};
 pub use producer_state::ActiveProducer;
 pub use read::{Extent, FirstBatch, ReadPlan, ReadableBytes, Verification, VerifiedBatches};
 pub use recovery::Expected;
@@ -92,8 +92,8 @@ pub use sync::{SyncJob, SyncPoint};
 pub use timestamps::{TimeLookup, TimestampQuery, TimestampedOffset};
 pub(crate) use torn::is_one_bit;
 pub use transactions::{
-    AbortedBatches, AbortedTransaction, AbortedTransactions, MarkerIs, PartitionTransactions,
-    TransactionUndo, OPEN_TRANSACTIONS_MAX,
+    AbortedBatches, AbortedTransaction, AbortedTransactions, MarkerIs, OPEN_TRANSACTIONS_MAX,
+    PartitionTransactions, TransactionUndo,
 };
 
 use self::compaction::{CancelOnDrop, Leftovers};

@@ -13,12 +13,12 @@ use std::io;
 use std::ops::Range;
 use std::path::Path;
 
-use super::producer_state::{written_at, ProducerState, Snapshot};
-use super::scan::{ends_too_early, Check, Scanner, Step};
-use super::segment::{bases_of, segment_path, OffsetPosition, LOG_SUFFIX, SNAPSHOT_SUFFIX};
+use super::producer_state::{ProducerState, Snapshot, written_at};
+use super::scan::{Check, Scanner, Step, ends_too_early};
+use super::segment::{LOG_SUFFIX, OffsetPosition, SNAPSHOT_SUFFIX, bases_of, segment_path};
 use super::transactions::AbortedPart;
 use super::{Log, LogError};
-use crate::fs::{read_all, replace_unsynced, FileSystem};
+use crate::fs::{FileSystem, read_all, replace_unsynced};
 use klamm_model::{Offset, Timestamp};
 use klamm_record::Batch;
 
@@ -231,7 +231,7 @@ fn replay(
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{append, batch_at, config, open, stamp, DIR, NOW};
+    use super::super::tests::{DIR, NOW, append, batch_at, config, open, stamp};
     use super::*;
     use crate::fs::FaultyFs;
     use klamm_record::Codec;

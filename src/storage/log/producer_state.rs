@@ -18,12 +18,12 @@ use std::collections::{HashMap, VecDeque};
 
 pub(super) use encoding::Snapshot;
 
+use super::AppendError;
 use super::transactions::{
     MarkerIs, PartitionTransactions, TransactionUndo, TransactionalProducer,
 };
-use super::AppendError;
-use klamm_model::{plural, Marker, Offset, ProducerIdentity, Timestamp, TransactionVersion};
-use klamm_record::{sequence_after, BatchHeader, TimestampType};
+use klamm_model::{Marker, Offset, ProducerIdentity, Timestamp, TransactionVersion, plural};
+use klamm_record::{BatchHeader, TimestampType, sequence_after};
 
 /// How many batches of a producer are remembered: the most that a client may have in flight
 /// (KIP-98).

@@ -22,11 +22,11 @@ use self::hints::{FinishedRead, ReadBounds};
 use super::direct::DirectFile;
 use super::epochs::LeaderEpochs;
 use super::read_buffers::Buffer;
-use super::scan::{check_header, ends_too_early, Check};
-use super::segment::{segment_path, OffsetPosition, SealedSegment, LOG_SUFFIX};
+use super::scan::{Check, check_header, ends_too_early};
+use super::segment::{LOG_SUFFIX, OffsetPosition, SealedSegment, segment_path};
 use super::{Log, LogError};
 use crate::fs::{File, Generation};
-use klamm_model::{plural, DirectIo, Offset};
+use klamm_model::{DirectIo, Offset, plural};
 use klamm_record::BatchHeader;
 
 pub use extent::{Extent, ReadableBytes};
@@ -209,7 +209,7 @@ impl ReadPlan {
                     want = want.max(bytes);
                 }
                 BatchSearch::NeedMore { at, .. } => {
-                    return Err(self.corrupt(at, "the batch's size is invalid"))
+                    return Err(self.corrupt(at, "the batch's size is invalid"));
                 }
                 // The index may be wrong, and not the batch.
                 BatchSearch::Bad { at, .. } if from_index && at == self.start => {

@@ -31,16 +31,16 @@ use super::producer_state::ProducerState;
 use super::reset::remove_all_segments;
 use super::scan::ends_too_early;
 use super::segment::{
-    bases_of, remove_if_there, segment_path, sync_dir, ActiveSegment, OffsetPosition,
-    SealedSegment, LOG_SUFFIX,
+    ActiveSegment, LOG_SUFFIX, OffsetPosition, SealedSegment, bases_of, remove_if_there,
+    segment_path, sync_dir,
 };
 use super::start_file::recorded_start;
 use super::sync::Unsynced;
-use super::{bounded, Log, LogConfig, LogError, Shutdown};
+use super::{Log, LogConfig, LogError, Shutdown, bounded};
 use crate::checkpoint::{
-    CheckpointOrder, LoadedCheckpoint, LogCheckpoint, Producers, Segments, CHECKPOINT_FILE,
+    CHECKPOINT_FILE, CheckpointOrder, LoadedCheckpoint, LogCheckpoint, Producers, Segments,
 };
-use crate::fs::{parent_of, File, FileSystem};
+use crate::fs::{File, FileSystem, parent_of};
 use crate::lease::Lease;
 use crate::log_marker::{LogLocation, LogMarker};
 use klamm_model::{LeaderEpoch, Offset, Timestamp};

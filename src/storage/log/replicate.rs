@@ -1,7 +1,7 @@
 //! Appending as a follower: its log is a byte-for-byte copy of the leader's.
 
-use super::append::{StagedBatches, STAMP_END};
-use super::producer_state::{copied_at, Undo};
+use super::append::{STAMP_END, StagedBatches};
+use super::producer_state::{Undo, copied_at};
 use super::{Log, LogError};
 use klamm_model::{Offset, Timestamp};
 use klamm_record::{Batch, EmptyBatch, ProducerStamp, Removed};

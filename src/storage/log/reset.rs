@@ -26,12 +26,12 @@ use super::compaction::{CancelOnDrop, Leftovers};
 use super::epochs::LeaderEpochs;
 use super::producer_state::{ProducerState, Snapshot};
 use super::segment::{
-    base_of, remove_if_there, segment_path, sync_dir, ActiveSegment, SNAPSHOT_SUFFIX, SUFFIXES,
+    ActiveSegment, SNAPSHOT_SUFFIX, SUFFIXES, base_of, remove_if_there, segment_path, sync_dir,
 };
 use super::start_file::START_SUFFIX;
 use super::{Log, LogError};
 use crate::checkpoint::{CheckpointJob, LogCheckpoint, Producers, Segments};
-use crate::fs::{free_in_background, replace_file, FileSystem};
+use crate::fs::{FileSystem, free_in_background, replace_file};
 use crate::lease::Lease;
 use klamm_model::{Offset, Timestamp};
 
@@ -180,7 +180,7 @@ pub(super) fn begin_reset(log: &mut Log, offset: Offset) -> Result<(), LogError>
 #[cfg(test)]
 mod tests {
     use super::super::tests::{
-        batch_at, location, make_parent, read_all_from, stamp, stamped, sync, NOW,
+        NOW, batch_at, location, make_parent, read_all_from, stamp, stamped, sync,
     };
     use super::super::{LogConfig, Shutdown};
     use super::*;

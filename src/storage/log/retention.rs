@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use super::index::{Entry, OffsetEntry, TimeEntry};
-use super::segment::{segment_path, LargestTimestamp, SealedSegment, LOG_SUFFIX, SNAPSHOT_SUFFIX};
+use super::segment::{LOG_SUFFIX, LargestTimestamp, SNAPSHOT_SUFFIX, SealedSegment, segment_path};
 use super::tiering::FirstSnapshot;
 use super::{Log, LogError};
 use crate::checkpoint::CheckpointJob;
@@ -255,8 +255,8 @@ fn time_of(
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{append, batch, batch_at, config, fill, open, NOW};
     use super::super::LogConfig;
+    use super::super::tests::{NOW, append, batch, batch_at, config, fill, open};
     use super::*;
     use crate::fs::FaultyFs;
     use klamm_record::{Codec, ProducerStamp};

@@ -5,9 +5,9 @@ use std::ops::Range;
 
 use super::scan::check_header;
 use super::segment::OffsetPosition;
-use crate::fs::{is_unreadable, File};
-use klamm_record::checksum::crc32c_append;
+use crate::fs::{File, is_unreadable};
 use klamm_record::BatchHeader;
+use klamm_record::checksum::crc32c_append;
 
 /// How much is read at once.
 const WINDOW_BYTES: u64 = 256 << 10;

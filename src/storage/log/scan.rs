@@ -3,10 +3,10 @@
 use std::io;
 use std::path::Path;
 
-use super::segment::OffsetPosition;
 use super::LogError;
+use super::segment::OffsetPosition;
 use crate::fs::File;
-use klamm_model::{plural, Offset};
+use klamm_model::{Offset, plural};
 use klamm_record::BatchHeader;
 
 /// How much is read at once.

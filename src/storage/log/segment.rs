@@ -10,8 +10,8 @@ mod unsynced_tail;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::index::{Entry, OffsetEntry, TimeEntry};
 use super::LogError;
+use super::index::{Entry, OffsetEntry, TimeEntry};
 use crate::fs::{self, FileSystem, RemovedFile};
 use klamm_model::{Offset, Timestamp};
 use klamm_record::BatchHeader;

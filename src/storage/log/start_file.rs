@@ -6,7 +6,7 @@ use std::io;
 use std::path::Path;
 
 use super::segment::{bases_of, segment_path};
-use crate::fs::{remove_if_there, FileSystem};
+use crate::fs::{FileSystem, remove_if_there};
 use klamm_model::Offset;
 
 pub(super) const START_SUFFIX: &str = "start";

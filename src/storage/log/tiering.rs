@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 
 use super::producer_state::Snapshot;
-use super::segment::{segment_path, SNAPSHOT_SUFFIX};
+use super::segment::{SNAPSHOT_SUFFIX, segment_path};
 use super::{Log, LogError, RemovalJob};
-use crate::fs::{read_all, replace_file, FileSystem};
+use crate::fs::{FileSystem, read_all, replace_file};
 use klamm_model::Offset;
 
 /// The producers' state before a log's first segment.

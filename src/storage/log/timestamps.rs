@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use super::index::TimeEntry;
 use super::read::ReadHints;
-use super::scan::{ends_too_early, Check, Scanner, Step, RECORDS_BYTES_MAX};
-use super::segment::{segment_path, LargestTimestamp, OffsetPosition, SealedSegment, LOG_SUFFIX};
+use super::scan::{Check, RECORDS_BYTES_MAX, Scanner, Step, ends_too_early};
+use super::segment::{LOG_SUFFIX, LargestTimestamp, OffsetPosition, SealedSegment, segment_path};
 use super::{Log, LogError};
 use crate::fs::{File, FileSystem};
 use crate::lease::Lease;

@@ -9,7 +9,7 @@
 use std::io;
 use std::ops::Range;
 
-use super::salvage::{Salvager, HEADER_BYTES};
+use super::salvage::{HEADER_BYTES, Salvager};
 use super::segment::OffsetPosition;
 use klamm_record::BatchHeader;
 

@@ -6,12 +6,12 @@ use std::path::PathBuf;
 use super::compaction::CancelOnDrop;
 use super::indexer::Indexer;
 use super::producer_snapshots::load_producers;
-use super::scan::{ends_too_early, Check, Step};
+use super::scan::{Check, Step, ends_too_early};
 use super::segment::{
-    remove_if_there, segment_path, sync_dir, ActiveSegment, OffsetPosition, LOG_SUFFIX, SUFFIXES,
+    ActiveSegment, LOG_SUFFIX, OffsetPosition, SUFFIXES, remove_if_there, segment_path, sync_dir,
 };
 use super::{Log, LogError};
-use crate::fs::{free_in_background, RemovedFile};
+use crate::fs::{RemovedFile, free_in_background};
 use crate::quarantine::Piece;
 use klamm_model::{Offset, Timestamp};
 use klamm_record::{EmptyBatch, ProducerStamp};
@@ -243,7 +243,7 @@ impl Log {
                     return Err(LogError::corrupt(path, at, reason));
                 }
                 Step::Bad { reason, .. } => {
-                    return Err(LogError::corrupt(path, scanner.here(), reason))
+                    return Err(LogError::corrupt(path, scanner.here(), reason));
                 }
             }
         }
@@ -270,7 +270,7 @@ impl Log {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{batch, config, open, read_all_from, stamped, sync, NOW};
+    use super::super::tests::{NOW, batch, config, open, read_all_from, stamped, sync};
     use super::*;
     use crate::fs::FaultyFs;
     use klamm_model::LeaderEpoch;

@@ -45,7 +45,7 @@ impl FlushCounter {
         let file = match opened {
             Ok(file) => file,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                return Ok(LoadedCounter::Missing)
+                return Ok(LoadedCounter::Missing);
             }
             Err(error) => return Err(error),
         };

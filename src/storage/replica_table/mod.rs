@@ -20,11 +20,11 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
 use self::seal::Seal;
-use crate::data_dir::{storage, DataDir, DataDirError};
+use crate::data_dir::{DataDir, DataDirError, storage};
 use crate::fs::{
-    is_failed_sync, parent_of, read_if_there, remove_if_there, replace_file, File, FileSystem,
+    File, FileSystem, is_failed_sync, parent_of, read_if_there, remove_if_there, replace_file,
 };
-use klamm_model::{lock, LogSummary, PartitionId};
+use klamm_model::{LogSummary, PartitionId, lock};
 
 /// The file's name in the data directory.
 pub(crate) const TABLE_FILE: &str = "replica-table";

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use bytes::Buf;
 
-use crate::fs::{read_all, replace_file, FileSystem};
+use crate::fs::{FileSystem, read_all, replace_file};
 use klamm_record::checksum::crc32c_append;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

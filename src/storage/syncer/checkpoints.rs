@@ -1,13 +1,13 @@
 //! Gathers the checkpoints that many logs ask for at the same time, and writes them together (ADR 0058).
 
-use std::panic::{catch_unwind, AssertUnwindSafe};
-use std::sync::mpsc::{channel, Receiver, SendError, Sender};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
+use std::sync::mpsc::{Receiver, SendError, Sender, channel};
 use std::time::{Duration, Instant};
 use std::{io, iter, thread};
 
 use super::{Continuation, SyncFailureHandler, WHOLE_FROM_JOBS};
-use crate::checkpoint::{write_together, CheckpointJob};
+use crate::checkpoint::{CheckpointJob, write_together};
 use crate::fs::is_failed_sync;
 
 /// A batch ends at a pause of this length, after this time, or at this size.
@@ -58,7 +58,7 @@ fn write(offers: Vec<Offer>, on_failure: &dyn SyncFailureHandler) {
                 jobs.iter().filter(|it| it.is_done()).count()
             ),
             Err(error) if is_failed_sync(&error) => {
-                return on_failure.sync_failed(&jobs[0].dir, &error)
+                return on_failure.sync_failed(&jobs[0].dir, &error);
             }
             Err(error) => log::debug!(
                 "can't write checkpoints together, so each is written separately: {error}"

@@ -1,16 +1,16 @@
 //! Sends small syncs to the journal while many logs are busy, and runs the journal's threads.
 
 use std::io;
-use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::mpsc::{sync_channel, Receiver, RecvTimeoutError, SyncSender};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use super::checkpoints::CheckpointBatcher;
 use super::demand::Demand;
-use super::{observe_sync, Continuation, SyncDone, SyncPool, Syncer};
+use super::{Continuation, SyncDone, SyncPool, Syncer, observe_sync};
 use crate::checkpoint::CheckpointJob;
 use crate::fs::is_failed_sync;
 use crate::journal::Journal;

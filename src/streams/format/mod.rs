@@ -7,8 +7,8 @@ mod registered;
 
 use std::fmt::Display;
 
-use serde::de::DeserializeOwned;
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 
 pub use klamm_record::RecordView;
 #[cfg(feature = "registry")]

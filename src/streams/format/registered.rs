@@ -9,8 +9,8 @@ use klamm_serdes::{
     AvroJson, Encoder, NewSchema, RecordPart, RegistryClient, Schema, SchemaIdentifier,
     SchemaSource, SchemaType, SerdesError,
 };
-use serde::de::DeserializeOwned;
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 
 use super::protobuf_json::ProtobufJson;
 use super::{Format, FormatError, RecordView};

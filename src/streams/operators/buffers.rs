@@ -6,8 +6,8 @@ use std::sync::Arc;
 use indexmap::IndexMap;
 
 use super::{Outlet, Record, Stream};
-use crate::task::{BufferId, BufferPlan, Context, Headers};
 use crate::Result;
+use crate::task::{BufferId, BufferPlan, Context, Headers};
 
 /// With this much for all keys, or for one, a task flushes before its next input record.
 const FLUSH_BYTES: usize = 8 << 20;

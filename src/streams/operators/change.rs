@@ -1,12 +1,12 @@
 //! [`Change`]: what one table passes on to the next.
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use super::table::Row;
 use super::Data;
-use crate::state::{Key, Store};
+use super::table::Row;
 use crate::Result;
+use crate::state::{Key, Store};
 
 /// A row's value before and after. `None` stands for no row.
 #[derive(Clone)]

@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use super::repartition::Placement;
 use super::{Data, Outlet, Record, Stream};
-use crate::config::millis;
-use crate::state::codec::split_number;
-use crate::state::Key;
-use crate::task::{is_null, Context, StoreId};
 use crate::Result;
+use crate::config::millis;
+use crate::state::Key;
+use crate::state::codec::split_number;
+use crate::task::{Context, StoreId, is_null};
 
 /// How close in event time two records must be to join.
 #[derive(Clone, Copy, Debug)]

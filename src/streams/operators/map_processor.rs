@@ -8,9 +8,9 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::{Data, Outlet, Record, Stream};
-use crate::config::{millis, TIMESTAMP_MAX};
+use crate::config::{TIMESTAMP_MAX, millis};
 use crate::state::codec::KEY_BYTES_MAX;
-use crate::state::{codec, Direction, Key, Section};
+use crate::state::{Direction, Key, Section, codec};
 use crate::task::{Context, Headers, StoreId};
 use crate::{Error, Result};
 

@@ -21,8 +21,8 @@ mod windows;
 use std::sync::{Arc, OnceLock};
 
 use klamm_model::Timestamp;
-use serde::de::DeserializeOwned;
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 
 pub use aggregate::GroupedTable;
 pub use join_streams::JoinWindow;
@@ -35,8 +35,8 @@ pub use topology::Topology;
 pub use view::View;
 pub use windows::{Windowed, WindowedStream, Windows};
 
-use crate::task::Context;
 use crate::Result;
+use crate::task::Context;
 
 /// A type that can be kept in a store or an internal topic, as MessagePack.
 ///

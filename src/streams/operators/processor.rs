@@ -7,10 +7,10 @@ use klamm_model::Timestamp;
 
 use super::table::Row;
 use super::{Data, Outlet, Record, Stream, View};
-use crate::config::{millis, TIMESTAMP_MAX};
+use crate::Result;
+use crate::config::{TIMESTAMP_MAX, millis};
 use crate::state::{Key, Section};
 use crate::task::{Context, StoreId};
-use crate::Result;
 
 /// An operator with state and timers for each key. Both are committed with its results, and survive restarts.
 ///

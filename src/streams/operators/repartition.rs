@@ -7,7 +7,7 @@ use klamm_record::RecordView;
 
 use super::{Data, Record, Stream, Table};
 use crate::format::{Format, FormatError};
-use crate::task::{is_null, Context, Destination, SourceId};
+use crate::task::{Context, Destination, SourceId, is_null};
 use crate::{Result, Topic};
 
 /// How the key of a stream's record determines its partition.

@@ -6,16 +6,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::aggregate::{reducing, starting_at, Fold};
+use super::aggregate::{Fold, reducing, starting_at};
 use super::change::{Change, OldValues};
 use super::view::encoded;
 use super::windows::Emit;
 use super::{Data, Outlet, Record, Stream, Table, View, Windowed};
+use crate::Result;
 use crate::config::millis;
 use crate::state::codec::split_number;
 use crate::state::{Key, Section, Store};
 use crate::task::{Context, StoreId};
-use crate::Result;
 
 /// Periods in which the records of a key follow each other closely, by event time.
 #[derive(Clone, Copy, Debug)]

@@ -272,9 +272,9 @@ impl<K: Clone + 'static, V: Clone + 'static> Stream<K, V> {
     pub(super) fn then<W: Clone + 'static>(
         &self,
         operator: impl Fn(Record<K, V>, &mut Context<'_>, &Outlet<K, W>) -> Result
-            + Send
-            + Sync
-            + 'static,
+        + Send
+        + Sync
+        + 'static,
     ) -> Stream<K, W> {
         let (results, out) = self.with_same_keys();
         self.attach(move |record, context| operator(record, context, &out));

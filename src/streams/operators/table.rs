@@ -2,9 +2,9 @@
 
 use super::change::{Change, OldValues};
 use super::{Data, Stream, View};
+use crate::Topic;
 use crate::state::Key;
 use crate::task::{Output, StoreId};
-use crate::Topic;
 
 /// The latest value of each key. It passes on every change, and takes no space until an operator needs its values.
 #[derive(Clone)]

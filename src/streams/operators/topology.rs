@@ -51,9 +51,9 @@ impl Topology {
         &self,
         topic: &str,
         decode: impl Fn(&RecordView<'_>, i32) -> Result<Option<Record<K, V>>, FormatError>
-            + Send
-            + Sync
-            + 'static,
+        + Send
+        + Sync
+        + 'static,
     ) -> Stream<K, V> {
         self.source(topic, None, decode)
     }
@@ -99,9 +99,9 @@ impl Topology {
         name: &str,
         upstream: Option<Lineage>,
         decode: impl Fn(&RecordView<'_>, i32) -> Result<Option<Record<K, V>>, FormatError>
-            + Send
-            + Sync
-            + 'static,
+        + Send
+        + Sync
+        + 'static,
     ) -> Stream<K, V> {
         let outlet = Outlet::new();
         let readers = outlet.clone();

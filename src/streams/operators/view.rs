@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use super::table::Row;
 use super::Data;
-use crate::state::codec::{encode, KEY_BYTES_MAX};
+use super::table::Row;
+use crate::Result;
+use crate::state::codec::{KEY_BYTES_MAX, encode};
 use crate::state::{Key, Section, Store};
 use crate::task::StoreId;
-use crate::Result;
 
 type Read<K, V> = Arc<dyn Fn(&Store, &Key, &[u8]) -> Result<(K, V)> + Send + Sync>;
 

@@ -8,15 +8,15 @@ use std::time::Duration;
 use klamm_model::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::aggregate::{reducing, starting_at, Fold};
+use super::aggregate::{Fold, reducing, starting_at};
 use super::change::{Change, OldValues};
 use super::table::Row;
 use super::view::encoded;
 use super::{Data, Record, Stream, Table, View};
+use crate::Result;
 use crate::config::millis;
 use crate::state::{Key, Section, Store};
 use crate::task::StoreId;
-use crate::Result;
 
 /// A record updates each of its windows.
 const WINDOWS_PER_RECORD_MAX: i64 = 100_000;

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use tokio_util::sync::DropGuard;
 
 use super::backing::Backing;
-use super::input::{feed, InputQueue, Pause};
+use super::input::{InputQueue, Pause, feed};
 use crate::task::{Delivery, Layout, Outbox, Stage, StoreId, Task};
 use crate::{Counters, Result};
 

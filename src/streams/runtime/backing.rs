@@ -1,8 +1,8 @@
 //! [`Backing`]: a running store's place on disk, and when it is worth a save.
 
 use super::disk::{Checkpoint, DiskStore};
-use crate::task::StoreId;
 use crate::Result;
+use crate::task::StoreId;
 
 /// Fewer records than this are read again faster than a save is compacted.
 const UNSAVED_RECORDS_MIN: i64 = 10_000;

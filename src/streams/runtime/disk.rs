@@ -14,7 +14,7 @@ use fjall::{Database, Keyspace, KeyspaceCreateOptions, PersistMode};
 use klamm_model::{Offset, TopicId};
 use serde::{Deserialize, Serialize};
 
-use crate::state::{codec, Bytes, Cache, Entries, Key, Saved, Section};
+use crate::state::{Bytes, Cache, Entries, Key, Saved, Section, codec};
 use crate::{Config, Error, Result};
 
 /// The share of [`Config::cache_bytes`] that is added for blocks of the disk.

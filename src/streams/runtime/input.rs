@@ -11,9 +11,9 @@ use tokio::time::Instant;
 
 use super::assigned::REST_INTERVAL;
 use super::cursor::Cursor;
-use crate::config::millis;
-use crate::task::{Input, Outbox, SourceId, Task, QUIET_STEP_MAX_MS};
 use crate::Result;
+use crate::config::millis;
+use crate::task::{Input, Outbox, QUIET_STEP_MAX_MS, SourceId, Task};
 
 /// A partition with more than this in its queue isn't fetched.
 pub const QUEUE_BYTES: usize = 512 * 1024;

@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use klamm_client::Client;
-use tokio::signal::unix::{signal, SignalKind};
-use tokio::sync::{mpsc, oneshot, watch, Semaphore};
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tokio::time::timeout;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::disk::Disk;
 use super::worker::Message;
-use super::{spawn, topics, Worker};
+use super::{Worker, spawn, topics};
 use crate::state::Store;
 use crate::task::StoreId;
 use crate::{Config, Counters, Data, Error, Result, Topology, View};

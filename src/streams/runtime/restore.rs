@@ -1,6 +1,6 @@
 //! [`Restorer`]: brings the stores of new tasks up to date from their changelogs, while the other tasks keep running.
 
-use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::mpsc;
 use std::thread::JoinHandle;
 use std::time::Duration;

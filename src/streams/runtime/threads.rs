@@ -1,6 +1,6 @@
 //! Threads that use the application's runtime.
 
-use std::future::{pending, poll_fn, Future};
+use std::future::{Future, pending, poll_fn};
 use std::pin::pin;
 use std::sync::{Arc, Mutex};
 use std::thread::{Builder, JoinHandle};

@@ -211,7 +211,9 @@ fn check_names(layout: &Layout) -> Result {
     } = &layout.config;
     let is_allowed = |char: char| char.is_ascii_alphanumeric() || "._-".contains(char);
     if !application.chars().all(is_allowed) || application.trim_matches('.').is_empty() {
-        return Err(Error::Invalid(format!("the application's name {application:?} must consist of ASCII letters, digits, '.', '_' and '-'")));
+        return Err(Error::Invalid(format!(
+            "the application's name {application:?} must consist of ASCII letters, digits, '.', '_' and '-'"
+        )));
     }
     match dead_letters
         .as_ref()

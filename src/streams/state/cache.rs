@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use indexmap::map::raw_entry_v1::{RawEntryApiV1, RawEntryMut};
 use indexmap::IndexMap;
+use indexmap::map::raw_entry_v1::{RawEntryApiV1, RawEntryMut};
 
 use super::excerpt::Excerpt;
 use super::{Bytes, Key};
@@ -188,19 +188,21 @@ impl Cache {
         let mut changed = direction.apply(self.sorted.range(from..to)).peekable();
         let mut saved = saved.map(|it| direction.apply(it));
         let mut saved = std::iter::from_fn(move || saved.as_mut()?.next()).peekable();
-        std::iter::from_fn(move || loop {
-            let is_next = |(key, _): &(&Key, _)| match saved.peek() {
-                Some(next) => next
-                    .as_ref()
-                    .is_ok_and(|(other, _)| direction.are_in_order(key, other)),
-                None => true,
-            };
-            let Some((key, slot)) = changed.next_if(is_next) else {
-                return saved.next();
-            };
-            saved.next_if(|next| next.as_ref().is_ok_and(|(other, _)| other == key));
-            if let Some(value) = &entries[*slot].value {
-                return Some(Ok((key.clone(), Bytes::from_slice(value))));
+        std::iter::from_fn(move || {
+            loop {
+                let is_next = |(key, _): &(&Key, _)| match saved.peek() {
+                    Some(next) => next
+                        .as_ref()
+                        .is_ok_and(|(other, _)| direction.are_in_order(key, other)),
+                    None => true,
+                };
+                let Some((key, slot)) = changed.next_if(is_next) else {
+                    return saved.next();
+                };
+                saved.next_if(|next| next.as_ref().is_ok_and(|(other, _)| other == key));
+                if let Some(value) = &entries[*slot].value {
+                    return Some(Ok((key.clone(), Bytes::from_slice(value))));
+                }
             }
         })
     }

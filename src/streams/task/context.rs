@@ -6,7 +6,7 @@ use klamm_record::{Header, RecordView};
 use serde::Serialize;
 
 use super::outbox::{Outgoing, Span};
-use super::{BufferId, Destination, Layout, Outbox, SourceId, State, StoreId, NO_TIME};
+use super::{BufferId, Destination, Layout, NO_TIME, Outbox, SourceId, State, StoreId};
 use crate::state::codec::{KEY_BYTES_MAX, NIL};
 use crate::state::{Bytes, Key, Section, Store};
 use crate::{Error, Result};

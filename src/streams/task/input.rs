@@ -5,7 +5,7 @@ use klamm_record::RecordView;
 
 use super::plan::Outcome;
 use super::time::Announcement;
-use super::{Decode, Decoded, DecodedBatch, SourceId, Task, NO_TIME};
+use super::{Decode, Decoded, DecodedBatch, NO_TIME, SourceId, Task};
 use crate::config::TIMESTAMP_MAX;
 use crate::format::FormatError;
 use crate::{Error, Result};
@@ -93,7 +93,10 @@ impl Task {
     /// Without this, a join would silently miss the records of a producer with another partitioner.
     fn check_placement(&self, id: SourceId, raw: &RecordView<'_>) -> Result {
         let partition = self.state.partition;
-        match raw.key.map(|key| partition_of_key(key, self.layout.partitions[id])) {
+        match raw
+            .key
+            .map(|key| partition_of_key(key, self.layout.partitions[id]))
+        {
             Some(expected) if expected != partition => Err(Error::Invalid(format!(
                 "a join expects the key at offset {} of {}-{partition} in partition {expected}: call repartition before the \
                  join, or produce with Kafka's default partitioner (partitioner=murmur2_random in librdkafka)",

@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use klamm_record::RecordView;
 
-pub use context::{is_null, Context, Headers};
+pub use context::{Context, Headers, is_null};
 pub use counters::Counters;
 pub use input::Input;
 pub use layout::Layout;
@@ -25,8 +25,8 @@ pub use plan::{
 };
 pub use time::{NO_TIME, QUIET_STEP_MAX_MS};
 
-use crate::state::{Cache, Section, Store};
 use crate::Result;
+use crate::state::{Cache, Section, Store};
 use context::Anomaly;
 use input::DecodedAhead;
 use time::{Announcement, Bounds, InputTime, Progress};

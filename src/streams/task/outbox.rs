@@ -7,9 +7,9 @@ use klamm_model::Timestamp;
 use klamm_record::Header;
 
 use super::{Destination, Layout};
+use crate::Result;
 use crate::format::{Format, FormatError};
 use crate::state::codec;
-use crate::Result;
 
 /// A place in [`Outbox::bytes`].
 pub type Span = Range<usize>;

@@ -3,8 +3,8 @@
 use klamm_record::RecordView;
 
 use super::Context;
-use crate::format::FormatError;
 use crate::Result;
+use crate::format::FormatError;
 
 /// Indexes into the lists of a [`Plan`].
 pub type SourceId = usize;

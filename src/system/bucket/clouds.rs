@@ -14,10 +14,10 @@ use object_store::path::Path;
 use object_store::prefix::PrefixStore;
 use object_store::{ObjectStore, RetryConfig};
 
-use crate::crc_uploads::CrcUploads;
-use crate::credentials::{is_key, CredentialsFile};
-use crate::transport::Transport;
 use crate::Bucket;
+use crate::crc_uploads::CrcUploads;
+use crate::credentials::{CredentialsFile, is_key};
+use crate::transport::Transport;
 
 type Result<T> = std::result::Result<T, String>;
 

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use klamm_config::text_file;
-use object_store::aws::AwsCredential;
 use object_store::CredentialProvider;
+use object_store::aws::AwsCredential;
 
 /// It is read for each request.
 #[derive(Debug)]

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::{fs, io};
 
 use bytes::Bytes;
-use futures_util::{stream, StreamExt, TryStreamExt};
+use futures_util::{StreamExt, TryStreamExt, stream};
 use klamm_config::{BucketUrl, Remote};
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;
@@ -61,7 +61,7 @@ impl Bucket {
             Some(BucketUrl::Directory(path)) if path.starts_with("~") => {
                 return Err(
                     "remote.url: only a shell understands ~, so write the whole path".into(),
-                )
+                );
             }
             Some(BucketUrl::Directory(path)) => {
                 Some(Bucket::in_directory(path).map_err(|error| {

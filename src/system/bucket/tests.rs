@@ -2,13 +2,13 @@
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
-use std::sync::mpsc::{channel, Receiver};
+use std::sync::mpsc::{Receiver, channel};
 
 use klamm_config::{CredentialSource, Remote};
 use tempfile::NamedTempFile;
 
-use crate::crc_uploads::CRC_HEADER;
 use crate::Bucket;
+use crate::crc_uploads::CRC_HEADER;
 
 const CONTENTS: &str = "contents";
 const CRC: &str = "U3FbsVgcqhc=";
@@ -52,7 +52,10 @@ impl MockStore {
                     "200 OK"
                 };
                 sender.send(head).unwrap();
-                _ = write!(stream, "HTTP/1.1 {status}\r\nETag: 1\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n{CONTENTS}");
+                _ = write!(
+                    stream,
+                    "HTTP/1.1 {status}\r\nETag: 1\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n{CONTENTS}"
+                );
             }
         });
         MockStore {

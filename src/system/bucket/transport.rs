@@ -5,17 +5,17 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use http::{header, HeaderMap, Method, Request, Response};
+use http::{HeaderMap, Method, Request, Response, header};
 use http_body_util::BodyExt;
 use klamm_config::Remote;
-use klamm_transport::{http_agent, ClientTls};
+use klamm_transport::{ClientTls, http_agent};
+use object_store::ClientOptions;
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
 };
-use object_store::ClientOptions;
 use ureq::Agent;
 
-use crate::crc_uploads::{CrcVerified, CRC_HEADER};
+use crate::crc_uploads::{CRC_HEADER, CrcVerified};
 
 /// An upload may take as much longer as its bytes need at this rate.
 const BYTES_PER_SECOND_MIN: u64 = 256 << 10;

@@ -22,7 +22,7 @@ use std::os::unix::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
 
-use rustix::process::{getpgid, getpgrp, Pid, Signal};
+use rustix::process::{Pid, Signal, getpgid, getpgrp};
 
 /// Direct I/O needs addresses, positions and sizes that are multiples of this.
 pub const DIRECT_ALIGNMENT: usize = 4 << 10;

@@ -17,16 +17,16 @@ use std::path::Path;
 use std::process::Command;
 
 use rustix::fs::{
+    Advice, AtFlags, CWD, FallocateFlags, FsWord, Mode, OFlags, RenameFlags, StatFs, StatxFlags,
     fadvise, fallocate, fcntl_getfl, fcntl_setfl, fstatfs, major, minor, open, renameat_with,
-    sendfile, statfs, statx, syncfs, Advice, AtFlags, FallocateFlags, FsWord, Mode, OFlags,
-    RenameFlags, StatFs, StatxFlags, CWD,
+    sendfile, statfs, statx, syncfs,
 };
-use rustix::io::{pread, preadv2, retry_on_intr, Errno, ReadWriteFlags};
+use rustix::io::{Errno, ReadWriteFlags, pread, preadv2, retry_on_intr};
 use rustix::net::sockopt::set_tcp_congestion;
-use rustix::process::{getpid, getppid, nice, Pid, Signal};
+use rustix::process::{Pid, Signal, getpid, getppid, nice};
 
 use super::portable::Portable;
-use super::{Platform, DIRECT_ALIGNMENT};
+use super::{DIRECT_ALIGNMENT, Platform};
 
 /// The page cache keeps a file in pieces of up to this size, and drops only whole ones.
 const CACHED_PIECE_BYTES_MAX: u64 = 2 << 20;

@@ -10,7 +10,7 @@ use std::os::unix::net::SocketAddr;
 use std::path::Path;
 
 use rustix::io::Errno;
-use rustix::process::{getrlimit, setrlimit, Resource, Rlimit};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use super::Platform;
 

@@ -4,7 +4,7 @@ use std::fs;
 use std::io::Write;
 use std::time::{Duration, UNIX_EPOCH};
 
-use rustix::process::{getrlimit, setrlimit, Resource, Rlimit};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use super::portable::Portable;
 use super::*;
@@ -34,7 +34,7 @@ fn a_read_from_the_cache_returns_the_content_or_asks_for_a_plain_read() {
 #[test]
 #[cfg(target_os = "linux")]
 fn without_preadv2_as_under_qemu_a_plain_read_is_asked_for() {
-    use seccompiler::{apply_filter, BpfProgram, SeccompAction, SeccompFilter};
+    use seccompiler::{BpfProgram, SeccompAction, SeccompFilter, apply_filter};
 
     let filter = SeccompFilter::new(
         [(libc::SYS_preadv2, Vec::new())].into(),

@@ -5,8 +5,8 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::Resumption;
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::WebPkiSupportedAlgorithms;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::sign::SingleCertAndKey;
@@ -19,7 +19,7 @@ use tokio_rustls::TlsConnector;
 use super::stream::limited;
 use super::trust::TrustedServers;
 use super::version_1::{verify_tls12_signature, verify_tls13_signature};
-use super::{crypto_provider, Stream, TlsError, TlsFile};
+use super::{Stream, TlsError, TlsFile, crypto_provider};
 
 /// The authorities that a client trusts, and its own certificate if it has one. Clones are cheap.
 #[derive(Clone)]

@@ -9,8 +9,13 @@ use super::TlsError;
 
 /// The message of an error of a TLS connection.
 pub fn explain(error: &io::Error) -> String {
-    match error.get_ref().and_then(|inner| inner.downcast_ref::<Error>()) {
-        Some(Error::InvalidCertificate(error)) => format!("invalid peer certificate: {}", of_certificate(error)),
+    match error
+        .get_ref()
+        .and_then(|inner| inner.downcast_ref::<Error>())
+    {
+        Some(Error::InvalidCertificate(error)) => {
+            format!("invalid peer certificate: {}", of_certificate(error))
+        }
         Some(Error::AlertReceived(alert)) if concerns_certificate(*alert) => format!(
             "the peer rejected our certificate ({alert:?}): check the peer's CA file and the certificate's validity period"
         ),

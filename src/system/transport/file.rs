@@ -17,7 +17,7 @@ use x509_parser::parse_x509_certificate;
 
 use super::explain::of_certificate;
 use super::version_1::Version1;
-use super::{crypto_provider, TlsError};
+use super::{TlsError, crypto_provider};
 use pkcs12::Store;
 
 /// Several times the size of a system's bundle of authorities.

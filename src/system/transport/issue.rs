@@ -12,7 +12,7 @@ use rustls::pki_types::PrivatePkcs8KeyDer;
 use rustls::sign::CertifiedKey;
 use time::OffsetDateTime;
 
-use super::{crypto_provider, TlsError, TlsFile};
+use super::{TlsError, TlsFile, crypto_provider};
 
 const AUTHORITY_NAME: &str = "Klamm certificate authority";
 /// A certificate is valid from this long ago, for machines whose clock is behind.

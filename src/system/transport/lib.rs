@@ -25,11 +25,11 @@ mod tests;
 
 use std::sync::{Arc, LazyLock};
 
-use rustls::crypto::aws_lc_rs::{cipher_suite, default_provider};
 use rustls::crypto::CryptoProvider;
+use rustls::crypto::aws_lc_rs::{cipher_suite, default_provider};
 
 pub use client::ClientTls;
-pub use dns::{LookupError, Resolved, Resolver, LOOKUP_TIMEOUT};
+pub use dns::{LOOKUP_TIMEOUT, LookupError, Resolved, Resolver};
 pub use error::TlsError;
 pub use explain::explain;
 pub use file::{PemFile, TlsFile};
@@ -41,7 +41,7 @@ pub use issue::{Authority, Issued};
 pub use password::{Password, ServerPasswords};
 pub use rustls;
 pub use server::{ServerFiles, ServerTls};
-pub use stream::{begins_with_tls, Stream};
+pub use stream::{Stream, begins_with_tls};
 
 /// The algorithms that Klamm uses. AES-128-GCM comes first, since it is the fastest.
 pub fn crypto_provider() -> Arc<CryptoProvider> {

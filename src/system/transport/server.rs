@@ -7,18 +7,18 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use arc_swap::ArcSwap;
+use rustls::ServerConfig;
 use rustls::pki_types::CertificateDer;
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
-use rustls::ServerConfig;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
 
-use super::certificate::{flaw, names, Validity};
+use super::certificate::{Validity, flaw, names};
 use super::password::read_with;
 use super::stream::limited;
 use super::trust::TrustedClients;
-use super::{crypto_provider, ServerPasswords, Stream, TlsError, TlsFile};
+use super::{ServerPasswords, Stream, TlsError, TlsFile, crypto_provider};
 
 /// The most that a client may send in its handshake and a record that follows at once, which bounds the memory of an
 /// unauthenticated connection. A record has up to 16 KiB, and three certificates with 4,096-bit keys about 5 KiB.

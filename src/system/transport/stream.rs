@@ -6,9 +6,9 @@ use std::task::{Context, Poll};
 use std::time::SystemTime;
 
 use rustls::pki_types::CertificateDer;
-use tokio::io::{join, AsyncRead, AsyncReadExt, AsyncWrite, Join, ReadBuf, Take};
-use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, Join, ReadBuf, Take, join};
 use tokio::net::TcpStream;
+use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio_rustls::TlsStream;
 
 use super::certificate::Validity;

@@ -4,7 +4,7 @@
 use std::sync::{Arc, Once};
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::client::{verify_server_name, WebPkiServerVerifier};
+use rustls::client::{WebPkiServerVerifier, verify_server_name};
 use rustls::crypto::WebPkiSupportedAlgorithms;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
@@ -17,8 +17,8 @@ use x509_parser::extensions::ExtendedKeyUsage;
 use x509_parser::parse_x509_certificate;
 
 use super::certificate::Validity;
-use super::version_1::{verify_tls12_signature, verify_tls13_signature, Version1};
-use super::{crypto_provider, TlsError, TlsFile};
+use super::version_1::{Version1, verify_tls12_signature, verify_tls13_signature};
+use super::{TlsError, TlsFile, crypto_provider};
 
 /// A server's check of client certificates. A client needn't show one.
 #[derive(Debug)]
@@ -75,7 +75,7 @@ impl ClientCertVerifier for TrustedClients {
             match (Version1::parse(certificate), &self.chains) {
                 (Some(it), _) => it.verify_issuer(&self.authorities.roots, &self.algorithms)?,
                 (None, Some(chains)) => {
-                    return chains.verify_client_cert(certificate, intermediates, now)
+                    return chains.verify_client_cert(certificate, intermediates, now);
                 }
                 (None, None) => return Err(CertificateError::UnknownIssuer.into()),
             }

@@ -10,7 +10,7 @@ use rustls::pki_types::{
 };
 use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, DigitallySignedStruct, Error};
-use webpki::{spki_for_anchor, RawPublicKeyEntity};
+use webpki::{RawPublicKeyEntity, spki_for_anchor};
 use x509_parser::certificate::X509Certificate;
 use x509_parser::parse_x509_certificate;
 use x509_parser::x509::X509Version;
@@ -18,14 +18,11 @@ use x509_parser::x509::X509Version;
 use super::der;
 use super::explain::refused;
 
-const UNKNOWN_ISSUER: &str =
-    "it is X.509 version 1, and neither it nor its direct issuer is in the CA file; add one of \
+const UNKNOWN_ISSUER: &str = "it is X.509 version 1, and neither it nor its direct issuer is in the CA file; add one of \
     them there, or sign it again with an extension, such as basicConstraints=CA:FALSE";
-const CONSTRAINED_ISSUER: &str =
-    "it is X.509 version 1, and its CA has name constraints; sign it again with an \
+const CONSTRAINED_ISSUER: &str = "it is X.509 version 1, and its CA has name constraints; sign it again with an \
     extension, such as basicConstraints=CA:FALSE";
-const WRONG_SIGNATURE: &str =
-    "its signature doesn't match the trusted CA, or uses SHA-1 or MD5; check the CA \
+const WRONG_SIGNATURE: &str = "its signature doesn't match the trusted CA, or uses SHA-1 or MD5; check the CA \
     file, or sign it again with SHA-256";
 
 pub struct Version1<'a>(X509Certificate<'a>);

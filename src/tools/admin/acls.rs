@@ -8,8 +8,8 @@ use std::net::Ipv4Addr;
 
 use klamm_client::{Admin, ClientError, Denial};
 use klamm_model::{
-    Acl, BrokerId, Operation, PatternType, Principal, Resource, ResourceType, ACL_EVERYONE,
-    ACL_WILDCARD,
+    ACL_EVERYONE, ACL_WILDCARD, Acl, BrokerId, Operation, PatternType, Principal, Resource,
+    ResourceType,
 };
 use klamm_protocol::explain_access::REASON_NO_ACL;
 

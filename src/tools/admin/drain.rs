@@ -5,11 +5,11 @@ use std::fmt;
 use std::time::{Duration, Instant};
 
 use klamm_client::{Admin, PartitionMetadata, Reassigning, TopicMetadata};
-use klamm_model::{join, BrokerId};
+use klamm_model::{BrokerId, join};
 
 use crate::error::AdminError;
-use crate::placement::{changed, evacuate, Brokers, Placement};
-use crate::reassignment::{current, running, Running, POLL_INTERVAL};
+use crate::placement::{Brokers, Placement, changed, evacuate};
+use crate::reassignment::{POLL_INTERVAL, Running, current, running};
 
 /// A drain fails when no remaining partition could be copied for this long. A node restarts in less time.
 const STALL_TIMEOUT: Duration = Duration::from_secs(10);
@@ -47,9 +47,16 @@ impl fmt::Display for Remaining {
         let (topic, partition, broker) = (&self.topic, self.partition, self.broker);
         let reason = match &self.reason {
             Reason::Copying => "it is being copied",
-            Reason::NoLeader => "it has no leader to copy it from; start the brokers that have its replicas",
-            Reason::TargetsOffline(ids) => &format!("its new replicas are on offline brokers; start {}", join(ids, ",")),
-            Reason::NotMoving => "it was placed there in the meantime, or its move was cancelled; drain the broker again",
+            Reason::NoLeader => {
+                "it has no leader to copy it from; start the brokers that have its replicas"
+            }
+            Reason::TargetsOffline(ids) => &format!(
+                "its new replicas are on offline brokers; start {}",
+                join(ids, ",")
+            ),
+            Reason::NotMoving => {
+                "it was placed there in the meantime, or its move was cancelled; drain the broker again"
+            }
         };
         write!(
             f,

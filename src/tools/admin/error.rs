@@ -1,7 +1,7 @@
 //! The errors of administrative tasks.
 
 use klamm_client::ClientError;
-use klamm_model::{join, BrokerId};
+use klamm_model::{BrokerId, join};
 
 use crate::drain::Remaining;
 use crate::placement::Placement;

@@ -9,10 +9,10 @@ use std::time::Duration;
 use klamm_client::{Admin, ClientError, PartitionOutcome, PartitionTarget, Reassigning};
 use klamm_model::BrokerId;
 
-use crate::placement::{balance, changed, Brokers, Placement};
 use crate::AdminError;
+use crate::placement::{Brokers, Placement, balance, changed};
 pub use json::{from_json, to_json};
-pub use throttle::{remove_throttles, set_throttle, Throttles};
+pub use throttle::{Throttles, remove_throttles, set_throttle};
 
 /// Largest number of partitions in one request.
 const REQUEST_PARTITIONS_MAX: usize = 10_000;

@@ -9,13 +9,13 @@ use serde::Serialize;
 
 use klamm_client::ClientError;
 use klamm_model::{
-    Acl, AclFilter, Addresses, ErrorCode, Host, Operation, PatternFilter, Permission, Principal,
-    Resource, ResourceType, CLUSTER_RESOURCE_NAME,
+    Acl, AclFilter, Addresses, CLUSTER_RESOURCE_NAME, ErrorCode, Host, Operation, PatternFilter,
+    Permission, Principal, Resource, ResourceType,
 };
 
 use super::connection::Bootstrap;
 use super::error::CliError;
-use super::output::{print, Output, Table};
+use super::output::{Output, Table, print};
 use super::role::{bare_role_name, role_name};
 use klamm_inspect::acls::{in_words, with_prefix_of_star};
 

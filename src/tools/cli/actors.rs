@@ -10,7 +10,7 @@ use klamm_protocol::describe_actors::ActorDescription;
 
 use super::connection::Bootstrap;
 use super::error::CliError;
-use super::output::{age, print_with, thousands, Format, Output, Table, Text};
+use super::output::{Format, Output, Table, Text, age, print_with, thousands};
 
 /// The messages that each actor had handled at the previous refresh, by its kind and name.
 type Handled = HashMap<(String, String), u64>;

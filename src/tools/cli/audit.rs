@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::value::{RawValue, Value};
 
 use klamm_client::{Client, ClientError, Consumer, ConsumerConfig, StartAt};
-use klamm_model::{Offset, Principal, Timestamp, AUDIT_TOPIC};
+use klamm_model::{AUDIT_TOPIC, Offset, Principal, Timestamp};
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
 
 use super::acl::bare_name;
@@ -13,7 +13,7 @@ use super::choices::{duration, time};
 use super::connection::Bootstrap;
 use super::consume::until_ctrl_c;
 use super::error::CliError;
-use super::output::{warn, Format, Output, Stdout};
+use super::output::{Format, Output, Stdout, warn};
 
 /// Longest wait of a poll.
 const POLL_TIMEOUT: Duration = Duration::from_millis(500);

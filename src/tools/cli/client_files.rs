@@ -3,11 +3,11 @@
 //! A client with a token has no file for librdkafka, which takes tokens only from a callback or an identity provider.
 
 use std::fmt::Write;
-use std::path::{absolute, Path, PathBuf};
+use std::path::{Path, PathBuf, absolute};
 
 use super::error::CliError;
 use super::output::print;
-use super::profile::{read_text, Profile, PROFILE_FILE};
+use super::profile::{PROFILE_FILE, Profile, read_text};
 use super::secret_file;
 use klamm_protocol::sasl::Mechanism;
 

@@ -18,7 +18,7 @@ mod verify;
 mod voter;
 
 use super::backup::restore;
-use super::connection::{block_on, Bootstrap};
+use super::connection::{Bootstrap, block_on};
 use super::error::CliError;
 use super::output::print;
 use drain::Drain;

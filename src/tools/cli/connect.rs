@@ -13,7 +13,7 @@ use klamm_rest::Method;
 use self::client::ConnectClient;
 use super::connection::SecurityArgs;
 use super::error::CliError;
-use super::output::{print, print_with, Output, Table};
+use super::output::{Output, Table, print, print_with};
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {

@@ -12,14 +12,14 @@ use std::time::Duration;
 use clap::ValueEnum;
 
 use klamm_client::{Batches, ClientError, Consumer, StartAt};
-use klamm_inspect::records::{position, Condition};
+use klamm_inspect::records::{Condition, position};
 use klamm_serdes::PlainFormat;
 
 use super::choices::Isolation;
 use super::connection::Bootstrap;
 use super::error::CliError;
 use super::schema::{AvroJsonArg, RegistryAddress};
-use crate::output::{warn, Stdout};
+use crate::output::{Stdout, warn};
 use format::Format;
 
 pub use ends::requested_partitions;

@@ -17,7 +17,7 @@ use klamm_dev::{Addresses, LOGIN_VARIABLES};
 use klamm_model::plural;
 
 use crate::error::CliError;
-use crate::output::{print_text, print_with, Format, Output, Text};
+use crate::output::{Format, Output, Text, print_text, print_with};
 use cluster::Cluster;
 use control::Control;
 use lifetime::{Exit, Lifetime};

@@ -51,7 +51,9 @@ pub async fn run(args: Args) -> Result<(), CliError> {
         }
     }
     if args.unclean && outcomes.iter().any(|it| it.result.is_ok()) {
-        warn("records that the new leaders lack are lost: `klamm topic describe` shows where their logs end");
+        warn(
+            "records that the new leaders lack are lost: `klamm topic describe` shows where their logs end",
+        );
     }
     if outcomes.is_empty() {
         print("no partition needs an election")?;

@@ -9,7 +9,7 @@ use klamm_inspect::{brokers, groups};
 
 use super::connection::Bootstrap;
 use super::error::CliError;
-use super::output::{or_dash, print, DetailedOutput, Table};
+use super::output::{DetailedOutput, Table, or_dash, print};
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {

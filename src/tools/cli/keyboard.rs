@@ -1,13 +1,13 @@
 //! Single keys from the terminal, for views that fill the screen.
 
 use std::future::pending;
-use std::io::{self, stdin, Read};
+use std::io::{self, Read, stdin};
 
-use rustix::process::{getpgrp, Signal};
-use rustix::termios::{tcgetattr, tcgetpgrp, tcsetattr, LocalModes, OptionalActions, Termios};
-use tokio::signal::unix::{signal, SignalKind};
+use rustix::process::{Signal, getpgrp};
+use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcgetpgrp, tcsetattr};
+use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::spawn_blocking;
-use tokio::time::{sleep, Duration};
+use tokio::time::{Duration, sleep};
 
 const FOREGROUND_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 

@@ -9,14 +9,14 @@ use bytes::Bytes;
 use serde::Serialize;
 
 use klamm_inspect::records::{JsonRecord, Record};
-use klamm_model::{plural, Marker, Outcome, PartitionId};
+use klamm_model::{Marker, Outcome, PartitionId, plural};
 use klamm_record::{Batch, BatchHeader, Codec, RecordView};
 use klamm_storage::fs::RealFs;
 use klamm_storage::journal;
-use klamm_storage::log::{inspect, BadBytes, InspectedBatch};
+use klamm_storage::log::{BadBytes, InspectedBatch, inspect};
 
 use super::error::CliError;
-use super::output::{counted, print, warn, Format, Output, Stdout};
+use super::output::{Format, Output, Stdout, counted, print, warn};
 
 /// Largest size of a batch's decompressed records.
 const RECORDS_BYTES_MAX: usize = 1024 * 1024 * 1024;

@@ -11,9 +11,9 @@ use serde_json::json;
 
 use crate::choices;
 use crate::error::CliError;
-use crate::output::{counted, inform, print_with, warn, Format, Output, Text};
+use crate::output::{Format, Output, Text, counted, inform, print_with, warn};
 use crate::signals::stop_signal;
-use args::{select, Clusters};
+use args::{Clusters, select};
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {

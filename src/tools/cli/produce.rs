@@ -29,14 +29,14 @@ use klamm_client::{BatchOutcome, ProduceError, Producer, ProducerConfig, Produce
 use klamm_model::Operation;
 use klamm_serdes::PlainFormat;
 
-use super::choices::{duration, Acks, Compression};
+use super::choices::{Acks, Compression, duration};
 use super::connection::Bootstrap;
 use super::error::CliError;
 use super::output::{counted, inform, per_second, thousands, warn};
 use super::schema::RegistryAddress;
 use super::suggest;
 use encoding::Encoding;
-use input::{open, read_entries, Chunks};
+use input::{Chunks, open, read_entries};
 use limit::Limits;
 use partitioner::Partitioner;
 use placement::Placement;
@@ -309,7 +309,9 @@ async fn produce(
         thousands(per_second(stats.acknowledged, seconds)),
     ));
     if sent.is_err() && stats.acknowledged > 0 && args.input != Input::Lines {
-        warn("these records stay written, so another run repeats them; --transaction writes all or none");
+        warn(
+            "these records stay written, so another run repeats them; --transaction writes all or none",
+        );
     }
     sent.and(flushed)?;
     if let Some(error) = producer.first_error() {

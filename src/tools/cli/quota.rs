@@ -15,8 +15,8 @@ use klamm_model::{QuotaEntity, QuotaKind};
 use super::acl::bare_name;
 use super::connection::Bootstrap;
 use super::error::CliError;
-use super::output::{or_dash, print, Output, Table};
-use limits::{name_of, shown, Kinds, Limits};
+use super::output::{Output, Table, or_dash, print};
+use limits::{Kinds, Limits, name_of, shown};
 
 /// The first number from which a float can't hold every integer.
 const EXACT_INTEGERS_END: f64 = (1_u64 << 53) as f64;

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use klamm_admin::placement::{self, Placement};
 use klamm_admin::reassignment::{self, State, Throttles};
-use klamm_admin::{brokers, AdminError};
+use klamm_admin::{AdminError, brokers};
 use klamm_client::{Admin, PartitionOutcome};
 use klamm_config::text_file;
 use klamm_model::BrokerId;
@@ -16,7 +16,7 @@ use super::choices::BrokerList;
 use super::cluster::cordon::without_cordoned;
 use super::connection::{Bootstrap, Listing};
 use super::error::CliError;
-use super::output::{inform, joined, named, partitions, print, warn, Table};
+use super::output::{Table, inform, joined, named, partitions, print, warn};
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {

@@ -4,12 +4,12 @@ use std::iter::{repeat, zip};
 
 use serde::Serialize;
 
-use klamm_model::{validate_role_name, Principal, RoleChange};
+use klamm_model::{Principal, RoleChange, validate_role_name};
 
 use super::acl::bare_name;
 use super::connection::Bootstrap;
 use super::error::CliError;
-use super::output::{print, Output, Table};
+use super::output::{Output, Table, print};
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {

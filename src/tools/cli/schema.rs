@@ -11,7 +11,7 @@ use klamm_serdes::{NewSchema, RegistryClient, SchemaReference, SchemaType, Serde
 pub use self::avro_json::AvroJsonArg;
 use super::connection::SecurityArgs;
 use super::error::CliError;
-use super::output::{named, print, print_document, Output, Table};
+use super::output::{Output, Table, named, print, print_document};
 use super::profile::read_text;
 pub use klamm_command::registry::RegistryAddress;
 
@@ -168,7 +168,7 @@ async fn check(args: &SchemaFile) -> Result<(), CliError> {
         Err(error @ SerdesError::UnknownSubject(_)) => {
             return Err(CliError::failed(format!(
                 "{error} to compare the schema with"
-            )))
+            )));
         }
         verdict => verdict?,
     };

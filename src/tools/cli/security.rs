@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::client_files::{self, CA_FILE, CERTIFICATE_FILE, KEY_FILE};
 use super::error::CliError;
 use super::output::print;
-use super::profile::{read_text, Profile};
+use super::profile::{Profile, read_text};
 use super::secret_file;
 use klamm_config::ClusterNodes;
 use klamm_transport::{Authority, Issued};

@@ -31,8 +31,8 @@ impl ConfigFile {
         let data_dir = config.node.data_dir.to_string_lossy();
         if data_dir.contains(",/") {
             log::warn!(
-            "node.data_dir looks like a list, but it is used as a single directory: \"{data_dir}\""
-        );
+                "node.data_dir looks like a list, but it is used as a single directory: \"{data_dir}\""
+            );
         }
         warn_of_disk_settings(&config);
         Ok(config)

@@ -12,7 +12,7 @@ use super::client_files::{self, TOKEN_FILE};
 use super::connection::Bootstrap;
 use super::error::CliError;
 use super::output::{print, warn};
-use super::profile::{needs_tls, Profile};
+use super::profile::{Profile, needs_tls};
 use super::role::role_name;
 use super::secret_file;
 

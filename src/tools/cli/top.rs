@@ -3,13 +3,13 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
-use tokio::time::{interval, MissedTickBehavior};
+use tokio::time::{MissedTickBehavior, interval};
 
 use klamm_client::Admin;
 use klamm_inspect::brokers::{self, Missing};
 use klamm_inspect::groups::{self, Group};
 use klamm_inspect::usage::{Rates, Usage};
-use klamm_model::{plural, BrokerId, Operation, Resource};
+use klamm_model::{BrokerId, Operation, Resource, plural};
 use klamm_protocol::describe_cluster;
 use klamm_protocol::inspect_actors::{self, InspectedActor};
 
@@ -18,7 +18,7 @@ use crate::connection::Bootstrap;
 use crate::consume::until_ctrl_c;
 use crate::error::CliError;
 use crate::keyboard::quit_key;
-use crate::output::{or_dash, size, thousands, Stdout, Table, Text};
+use crate::output::{Stdout, Table, Text, or_dash, size, thousands};
 
 /// The rows of each table in a file or a pipe.
 const ROWS_WITHOUT_TERMINAL: usize = 10;

@@ -10,7 +10,7 @@ use klamm_model::ErrorCode;
 use klamm_protocol::incremental_alter_configs::AlterConfigOp;
 
 use super::backup::restore;
-use super::choices::{setting, BrokerList};
+use super::choices::{BrokerList, setting};
 use super::connection::Bootstrap;
 use super::error::CliError;
 use super::output::{print, warn};

@@ -14,7 +14,7 @@ use klamm_model::Timestamp;
 use super::choices::duration;
 use super::connection::Bootstrap;
 use super::error::CliError;
-use super::output::{age, joined, or_dash, Output, Table, Text};
+use super::output::{Output, Table, Text, age, joined, or_dash};
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {

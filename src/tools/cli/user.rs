@@ -9,12 +9,12 @@ use serde::Serialize;
 
 use klamm_admin::users::{acls_of, leave_roles, remove_allowing, roles_of};
 use klamm_client::Admin;
-use klamm_model::{validate_user_name, Acl, RoleChange};
+use klamm_model::{Acl, RoleChange, validate_user_name};
 
 use super::acl::{disabled, is_disabled, print_each};
 use super::connection::{Bootstrap, Listing};
 use super::error::CliError;
-use super::output::{joined, print, warn, Table};
+use super::output::{Table, joined, print, warn};
 use super::role::{self, membership, role_name};
 use login::{Login, LoginArgs};
 use rights::Rights;

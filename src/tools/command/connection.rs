@@ -4,16 +4,16 @@ mod wrong_port;
 
 use std::future::Future;
 use std::path::{Path, PathBuf};
-use std::pin::{pin, Pin};
+use std::pin::{Pin, pin};
 use std::sync::OnceLock;
 
-use klamm_client::{parse_token, Admin, Client, ClientConfig, Security};
+use klamm_client::{Admin, Client, ClientConfig, Security, parse_token};
 use klamm_model::{Operation, Resource};
 use klamm_transport::TlsFile;
 
 use super::error::CliError;
-use super::output::{escape, Output};
-use super::profile::{read_password, Profile};
+use super::output::{Output, escape};
+use super::profile::{Profile, read_password};
 
 const DEFAULT_BOOTSTRAP: &str = "127.0.0.1:7070";
 const PASSWORD_VARIABLE: &str = "KLAMM_PASSWORD";
@@ -170,7 +170,7 @@ impl SecurityArgs {
         profile.password = match (&profile.username, &self.password_file) {
             (None, None) => None,
             (None, Some(_)) => {
-                return Err(CliError::Usage("--password-file needs --username".into()))
+                return Err(CliError::Usage("--password-file needs --username".into()));
             }
             (Some(_), Some(file)) => Some(read_password(Some(file), "")?),
             (Some(user), None) => match profile

@@ -6,7 +6,7 @@ use std::time::Duration;
 use klamm_client::{Admin, ClientError, Isolation};
 use klamm_model::{Offset, Timestamp};
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
-use tokio::time::{sleep, Instant};
+use tokio::time::{Instant, sleep};
 
 use crate::output::{named, warn};
 
@@ -57,6 +57,8 @@ pub async fn committed_ends(
         .iter()
         .map(|it| format!("{it} (at offset {})", stable[it]));
     let places = named("partition", &Vec::from_iter(places));
-    warn(&format!("reading stops at an open transaction in {places} of topic {topic}; `klamm topic describe` shows its producer"));
+    warn(&format!(
+        "reading stops at an open transaction in {places} of topic {topic}; `klamm topic describe` shows its producer"
+    ));
     Ok(stable)
 }

@@ -228,7 +228,9 @@ pub fn read_password(file: Option<&Path>, prompt: &str) -> Result<String, CliErr
         || password.len() > PASSWORD_BYTES_MAX
         || password.contains(char::is_control)
     {
-        let rule = format!("a password must be one line of 1 to {PASSWORD_BYTES_MAX} bytes, without control characters");
+        let rule = format!(
+            "a password must be one line of 1 to {PASSWORD_BYTES_MAX} bytes, without control characters"
+        );
         return Err(CliError::failed(rule));
     }
     Ok(password.to_owned())

@@ -1,6 +1,6 @@
 //! The signals that end a command which runs until it is stopped.
 
-use tokio::signal::unix::{signal, SignalKind};
+use tokio::signal::unix::{SignalKind, signal};
 
 use crate::error::CliError;
 

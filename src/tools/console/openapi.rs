@@ -1,8 +1,8 @@
 //! The API's description in OpenAPI 3.1, made from its endpoints.
 
-use schemars::generate::SchemaSettings;
 use schemars::SchemaGenerator;
-use serde_json::{json, Map, Value};
+use schemars::generate::SchemaSettings;
+use serde_json::{Map, Value, json};
 
 use crate::endpoint::{Endpoint, Kind};
 use crate::error::ApiError;

@@ -2,8 +2,8 @@
 
 use std::error::Error;
 
-use axum::body::{to_bytes, Body};
-use axum::{http, Router};
+use axum::body::{Body, to_bytes};
+use axum::{Router, http};
 
 use klamm_model::Caller;
 use klamm_rest::{Exchange, Request, Response, RestError, Transport};

@@ -11,7 +11,7 @@ use axum::response::IntoResponse;
 use axum::routing::{get, post};
 use axum::{Extension, Router};
 use serde::Deserialize;
-use tokio::sync::{oneshot, Semaphore};
+use tokio::sync::{Semaphore, oneshot};
 
 use crate::call::Call;
 use crate::endpoint::{Endpoint, Kind};
@@ -19,9 +19,9 @@ use crate::error::{ApiError, Result};
 use crate::{api, openapi};
 use klamm_client::{Client, ClientConfig};
 use klamm_config::ConsoleMode;
-use klamm_model::{lock, Caller};
+use klamm_model::{Caller, lock};
 use klamm_services::{Broker, NodeHandle, Setup};
-use klamm_web::{BodyBudget, Visitor, API};
+use klamm_web::{API, BodyBudget, Visitor};
 
 const JSON: [(HeaderName, &str); 1] = [(CONTENT_TYPE, "application/json")];
 /// Requests in progress, including those that wait for new records.

@@ -21,9 +21,9 @@ use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
 
-use rustix::process::{kill_process, Pid, Signal};
+use rustix::process::{Pid, Signal, kill_process};
 
-pub use addresses::{Addresses, Node, LOGIN_VARIABLES};
+pub use addresses::{Addresses, LOGIN_VARIABLES, Node};
 
 /// The options of a [`Cluster`].
 #[derive(Clone, Debug)]

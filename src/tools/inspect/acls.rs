@@ -2,7 +2,7 @@
 
 use crate::commands::{option, quote};
 use klamm_model::{
-    Acl, Addresses, Operation, PatternType, Permission, Resource, ResourceType, ACL_WILDCARD,
+    ACL_WILDCARD, Acl, Addresses, Operation, PatternType, Permission, Resource, ResourceType,
 };
 
 /// Turns the literal name `orders-*` into the prefix `orders-`. The name `*` stays the wildcard.

@@ -7,8 +7,8 @@ use tokio::task::yield_now;
 use tokio::time::timeout;
 
 use klamm_client::{Admin, ClientError, ConfigScope};
-use klamm_model::queue::{DEAD_LETTER_HEADER_PREFIX, DEAD_LETTER_TOPIC_CONFIG};
 use klamm_model::Offset;
+use klamm_model::queue::{DEAD_LETTER_HEADER_PREFIX, DEAD_LETTER_TOPIC_CONFIG};
 use klamm_protocol::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};
 use klamm_record::RecordView;
 

@@ -7,7 +7,7 @@ use futures_util::future::join;
 use futures_util::stream::{self, StreamExt};
 use tokio::time::timeout;
 
-use crate::brokers::{ask, Missing, ANSWER_TIMEOUT};
+use crate::brokers::{ANSWER_TIMEOUT, Missing, ask};
 use klamm_client::{Admin, ClientError, GroupOffsets, Isolation, QueuePartition, TopicPartition};
 use klamm_model::{BrokerId, Offset};
 use klamm_protocol::list_groups::ListedGroup;

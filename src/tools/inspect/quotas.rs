@@ -1,7 +1,7 @@
 //! The limits of quotas as people write them.
 
-use crate::units::{split_size, SIZE_UNITS};
-use klamm_model::{quota_value, QuotaKind, QUOTA_UNLIMITED};
+use crate::units::{SIZE_UNITS, split_size};
+use klamm_model::{QUOTA_UNLIMITED, QuotaKind, quota_value};
 
 const UNLIMITED: &str = "unlimited";
 

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use crate::brokers;
 use klamm_client::{Admin, ClientError, TopicMetadata};
-use klamm_model::{BrokerId, Timestamp, TRANSACTIONS_TOPIC};
+use klamm_model::{BrokerId, TRANSACTIONS_TOPIC, Timestamp};
 use klamm_protocol::describe_remote::RemotePartition;
 
 /// The answers of all brokers together.

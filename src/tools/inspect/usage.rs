@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::AddAssign;
 
-use crate::brokers::{ask, Missing};
+use crate::brokers::{Missing, ask};
 use klamm_client::Admin;
 use klamm_model::BrokerId;
 use klamm_protocol::describe_usage::{PartitionUsage, TopicUsage};

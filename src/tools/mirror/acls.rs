@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use klamm_model::{plural, Acl, AclFilter, ErrorCode, Operation, PatternType, Permission};
-use klamm_model::{ResourceType, ACL_WILDCARD};
+use klamm_model::{ACL_WILDCARD, ResourceType};
+use klamm_model::{Acl, AclFilter, ErrorCode, Operation, PatternType, Permission, plural};
 
 use crate::cluster::Cluster;
 use crate::configs::Configs;

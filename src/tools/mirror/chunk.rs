@@ -99,8 +99,8 @@ pub fn entries(records: &Bytes) -> impl Iterator<Item = Bytes> {
 #[cfg(test)]
 pub mod tests {
     use klamm_model::{Marker, Outcome, ProducerIdentity, Timestamp};
-    use klamm_protocol::fetch::AbortedTransaction;
     use klamm_protocol::Records;
+    use klamm_protocol::fetch::AbortedTransaction;
     use klamm_record::{BatchBuilder, Codec, ProducerStamp};
 
     use super::*;
@@ -190,9 +190,11 @@ pub mod tests {
         let mut corrupt = of_transaction(10, 2, 1);
         corrupt[65] ^= 1;
         let error = Chunk::of(&fetched(&[corrupt]), Offset(10)).unwrap_err();
-        assert!(error
-            .to_string()
-            .contains("offset 10: the batch is corrupt"));
+        assert!(
+            error
+                .to_string()
+                .contains("offset 10: the batch is corrupt")
+        );
         let far = Chunk::of(&fetched(&[of_transaction(1 << 60, 2, 1)]), Offset(0));
         assert!(far.unwrap().without_gaps(Offset(0)).is_err());
     }

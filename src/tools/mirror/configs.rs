@@ -8,7 +8,7 @@ use klamm_model::{BrokerId, ErrorCode, MIRROR_CUT_OVER_CONFIG, MIRROR_SOURCE_CON
 use klamm_protocol::describe_configs::{self, ConfigSource, RESOURCE_TOPIC};
 use klamm_protocol::incremental_alter_configs::AlterConfigOp;
 
-use crate::cluster::{concurrently, Cluster};
+use crate::cluster::{Cluster, concurrently};
 use crate::log::Cleanup;
 use crate::topics::{Mirrored, Survey};
 use crate::{Error, Report};

@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use klamm_model::queue::DEAD_LETTER_TOPIC_CONFIG;
-use klamm_model::{plural, MIRROR_CUT_OVER_CONFIG};
+use klamm_model::{MIRROR_CUT_OVER_CONFIG, plural};
 use serde::Serialize;
-use tokio::time::{sleep, Instant};
+use tokio::time::{Instant, sleep};
 
 use crate::blockers::Watch;
-use crate::cluster::{concurrently, Bound};
+use crate::cluster::{Bound, concurrently};
 use crate::groups::queues;
-use crate::topics::{set_config, Survey};
+use crate::topics::{Survey, set_config};
 use crate::verify::Verifier;
 use crate::{
     Blocker, BlockerKind, Depth, Error, Mirror, PartitionReport, Report, Selection, TopicState,

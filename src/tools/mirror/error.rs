@@ -16,9 +16,7 @@ pub enum Error {
     #[error("at the {0}'s registry: {1}")]
     Registry(Side, RestError),
     /// The target has something that the source doesn't, or the other way round. Copying more wouldn't repair it.
-    #[error(
-        "{0}. If the topic is still a mirror, delete it at the target to have it copied again"
-    )]
+    #[error("{0}. If the topic is still a mirror, delete it at the target to have it copied again")]
     Diverged(String),
     /// Anything else, such as an invalid setting.
     #[error("{0}")]

@@ -6,11 +6,11 @@ use std::time::Duration;
 use klamm_client::{ClientError, TopicPartition};
 use klamm_model::{BrokerId, ErrorCode, Isolation, LeaderEpoch, Offset, TopicId};
 use klamm_protocol::fetch::{self, FetchPartition, FetchTopic, PartitionData};
-use tokio::time::{sleep, Instant};
+use tokio::time::{Instant, sleep};
 
+use crate::Error;
 use crate::chunk::Chunk;
 use crate::cluster::{Bound, Cluster};
-use crate::Error;
 
 /// The size of a single read, unless its first batch is larger.
 const READ_BYTES: i32 = 1024 * 1024;

@@ -5,7 +5,7 @@ use std::fmt::Display;
 use std::sync::Arc;
 
 use klamm_client::{GroupMember, TopicPartition};
-use klamm_model::{plural, Offset};
+use klamm_model::{Offset, plural};
 use serde::Serialize;
 
 use crate::groups::queues::QueueCopy;

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use klamm_rest::{Endpoint, Method, Request, RestError};
 use serde::{Deserialize, Serialize};
-use serde_json::{json, Map, Value};
+use serde_json::{Map, Value, json};
 
 use crate::{Error, Side};
 

@@ -10,9 +10,9 @@ use klamm_protocol::incremental_alter_configs::AlterConfigOp;
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
 use tokio::time::Instant;
 
-use crate::cluster::{concurrently, Cluster};
-use crate::configs::{Configs, CLEANUP_POLICY};
 use crate::Error;
+use crate::cluster::{Cluster, concurrently};
+use crate::configs::{CLEANUP_POLICY, Configs};
 
 /// A topic in one cluster.
 #[derive(Clone, Debug)]

@@ -6,7 +6,7 @@ use klamm::protocol::alter_configs::{self, AlterConfigsResource};
 use klamm::protocol::delete_topics::{self, DeleteTopicState};
 use klamm::protocol::describe_configs::RESOURCE_TOPIC;
 use klamm::protocol::incremental_alter_configs::AlterConfigOp;
-use klamm_harness::{Broker, Setup, ENCODINGS};
+use klamm_harness::{Broker, ENCODINGS, Setup};
 
 /// With a word for what each one holds.
 const TOPICS: [(&str, &str); 3] = [

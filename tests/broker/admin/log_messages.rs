@@ -26,7 +26,9 @@ async fn changes_of_the_metadata_are_logged_in_sentences() {
     let log = broker.log();
     for sentence in [
         "registered broker 1",
-        &format!("created topic orders (id {id}) with 2 partitions, replication factor 1, retention.ms=5000"),
+        &format!(
+            "created topic orders (id {id}) with 2 partitions, replication factor 1, retention.ms=5000"
+        ),
         "added 1 partition to topic orders",
         "changed the configs of topic orders: segment.ms=9, retention.ms reset to its default",
     ] {

@@ -6,9 +6,9 @@ use klamm::protocol::find_coordinator::{KEY_GROUP, KEY_TRANSACTION};
 use klamm::protocol::{
     describe_cluster, describe_configs, elect_leaders, find_coordinator, metadata, produce,
 };
-use klamm_harness::batches::batch;
-use klamm_harness::requests::{produce_request, ACKS_ALL};
 use klamm_harness::Setup;
+use klamm_harness::batches::batch;
+use klamm_harness::requests::{ACKS_ALL, produce_request};
 
 use super::ask;
 

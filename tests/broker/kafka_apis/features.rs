@@ -3,8 +3,8 @@
 use klamm::model::ErrorCode;
 use klamm::protocol::update_features::{FeatureUpdateKey, SAFE_DOWNGRADE, UPGRADE};
 use klamm::protocol::{api_versions, update_features};
-use klamm_harness::wire::{greeting, Wire};
 use klamm_harness::Setup;
+use klamm_harness::wire::{Wire, greeting};
 
 use super::ask;
 

@@ -1,7 +1,7 @@
 //! The APIs of Kafka's tools and administrators on the Kafka listener. Where the broker lacks a feature (an
 //! authorizer, more than one log directory), each part gets the code and message that Kafka 4.3 gives.
 
-use klamm_harness::wire::{kafka_frame, kafka_response, Event, Wire};
+use klamm_harness::wire::{Event, Wire, kafka_frame, kafka_response};
 
 mod cluster;
 mod configs;

@@ -4,8 +4,8 @@ use klamm::model::{ErrorCode, LeaderEpoch, Offset, Timestamp};
 use klamm::protocol::list_offsets::{ListOffsetsPartition, ListOffsetsTopic};
 use klamm::protocol::offset_for_leader_epoch::{OffsetForLeaderPartition, OffsetForLeaderTopic};
 use klamm::protocol::{fetch, list_offsets, offset_for_leader_epoch};
-use klamm_harness::requests::fetch_request;
 use klamm_harness::Setup;
+use klamm_harness::requests::fetch_request;
 
 use super::ask;
 

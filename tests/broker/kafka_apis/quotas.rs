@@ -14,7 +14,7 @@ use klamm::protocol::describe_client_quotas::{
 use klamm_harness::node::free_address;
 use klamm_harness::process::Process;
 use klamm_harness::wire::Wire;
-use klamm_harness::{eventually, Cluster, Setup, ENCODINGS, NODES};
+use klamm_harness::{Cluster, ENCODINGS, NODES, Setup, eventually};
 
 use super::ask;
 

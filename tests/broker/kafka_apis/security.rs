@@ -2,14 +2,14 @@
 
 use klamm::model::ErrorCode;
 use klamm::protocol::alter_user_scram_credentials::{
-    ScramCredentialDeletion, ScramCredentialUpsertion, SCRAM_SHA_256, SCRAM_SHA_512,
+    SCRAM_SHA_256, SCRAM_SHA_512, ScramCredentialDeletion, ScramCredentialUpsertion,
 };
 use klamm::protocol::{
-    alter_user_scram_credentials, create_acls, delete_acls, describe_acls,
-    describe_user_scram_credentials, Opaque,
+    Opaque, alter_user_scram_credentials, create_acls, delete_acls, describe_acls,
+    describe_user_scram_credentials,
 };
-use klamm_harness::wire::Wire;
 use klamm_harness::Setup;
+use klamm_harness::wire::Wire;
 
 use super::ask;
 

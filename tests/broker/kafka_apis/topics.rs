@@ -8,10 +8,10 @@ use klamm::protocol::{
     create_topics, delete_topics, describe_topic_partitions, fetch, list_config_resources,
     metadata, produce,
 };
-use klamm_harness::batches::batch;
-use klamm_harness::requests::{fetch_request, produce_request, ACKS_ALL};
-use klamm_harness::wire::Wire;
 use klamm_harness::Setup;
+use klamm_harness::batches::batch;
+use klamm_harness::requests::{ACKS_ALL, fetch_request, produce_request};
+use klamm_harness::wire::Wire;
 
 use super::ask;
 

@@ -8,9 +8,9 @@ use klamm::protocol::{
     describe_transactions, end_txn, init_producer_id, list_transactions, produce,
 };
 use klamm::record::{BatchBuilder, Codec, ProducerStamp};
-use klamm_harness::requests::{only_result, produce_request, ACKS_ALL};
-use klamm_harness::wire::{kafka_frame, Wire};
-use klamm_harness::{eventually, Broker, Setup};
+use klamm_harness::requests::{ACKS_ALL, only_result, produce_request};
+use klamm_harness::wire::{Wire, kafka_frame};
+use klamm_harness::{Broker, Setup, eventually};
 
 use super::ask;
 

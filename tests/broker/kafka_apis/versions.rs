@@ -2,8 +2,8 @@
 
 use klamm::model::ErrorCode;
 use klamm::protocol::api_versions::{Api, Request};
-use klamm_harness::wire::{greeting, Wire};
 use klamm_harness::Setup;
+use klamm_harness::wire::{Wire, greeting};
 
 use super::ask;
 
@@ -38,7 +38,9 @@ fn the_apis_and_features_are_those_of_apache_kafka() {
     );
     assert_eq!(
         only_in(kafka, &klamm),
-        ["24: 0-5", "83: 0-0", "84: 0-0", "85: 0-1", "86: 0-0", "87: 0-1", "93: 0-0"]
+        [
+            "24: 0-5", "83: 0-0", "84: 0-0", "85: 0-1", "86: 0-0", "87: 0-1", "93: 0-0"
+        ]
     );
     assert_eq!(
         only_in(&klamm, kafka),

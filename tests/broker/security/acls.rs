@@ -1,15 +1,15 @@
 //! The APIs that manage and explain ACLs.
 
 use klamm::model::{
-    Acl, AclFilter, ErrorCode, Operation, PatternFilter, PatternType, Permission, Principal,
-    Resource, ACL_TEXT_BYTES_MAX,
+    ACL_TEXT_BYTES_MAX, Acl, AclFilter, ErrorCode, Operation, PatternFilter, PatternType,
+    Permission, Principal, Resource,
 };
 use klamm::protocol::create_acls::AclCreation;
 use klamm::protocol::delete_acls::DeleteAclsFilter;
 use klamm::protocol::{create_acls, delete_acls, describe_acls, explain_access, list_denials};
 use klamm_harness::security::create_user;
 use klamm_harness::wire::Wire;
-use klamm_harness::{eventually, Cluster, Setup, ENCODINGS, NODES};
+use klamm_harness::{Cluster, ENCODINGS, NODES, Setup, eventually};
 
 fn setup() -> Setup {
     Setup::new()

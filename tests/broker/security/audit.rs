@@ -5,15 +5,15 @@ use std::net::TcpListener;
 use std::process::{Child, Command};
 
 use rustix::process::Signal;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 use klamm::client::{
     Admin, Client, ClientError, ConfigScope, Credentials, Election, NewToken, PartitionTarget,
     Resource as Configurable, Security,
 };
 use klamm::model::{
-    Acl, AclFilter, BrokerId, ErrorCode, Offset, Operation, Principal, QuotaEntity, QuotaKind,
-    Resource, RoleChange, ScramMechanism, Timestamp, AUDIT_TOPIC,
+    AUDIT_TOPIC, Acl, AclFilter, BrokerId, ErrorCode, Offset, Operation, Principal, QuotaEntity,
+    QuotaKind, Resource, RoleChange, ScramMechanism, Timestamp,
 };
 use klamm::protocol::incremental_alter_configs::AlterConfigOp;
 use klamm::protocol::offset_delete::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
@@ -22,9 +22,9 @@ use klamm_harness::batches::batch;
 use klamm_harness::binary::klamm;
 use klamm_harness::http::{get, http_address, register_schema, request};
 use klamm_harness::requests::delete_request;
-use klamm_harness::security::{create_user, Certificates};
+use klamm_harness::security::{Certificates, create_user};
 use klamm_harness::wire::Wire;
-use klamm_harness::{eventually, Broker, Cluster, Setup};
+use klamm_harness::{Broker, Cluster, Setup, eventually};
 
 const PASSWORD: &str = "s3cret-pw";
 

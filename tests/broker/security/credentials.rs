@@ -9,7 +9,7 @@ use klamm::model::ErrorCode;
 use klamm_harness::binary::klamm;
 use klamm_harness::http::{get, http_address};
 use klamm_harness::node::free_address;
-use klamm_harness::security::{create_user, Certificates};
+use klamm_harness::security::{Certificates, create_user};
 use klamm_harness::{Broker, Setup};
 
 fn openssl(dir: &Path, arguments: &str) {

@@ -8,10 +8,10 @@ use std::process::Output;
 use klamm::model::{Operation, PatternType, Permission, Resource};
 use klamm::protocol::create_acls::{self, AclCreation};
 use klamm_harness::binary::klamm;
-use klamm_harness::security::{create_user, Certificates};
-use klamm_harness::{eventually, Broker, Setup, WAIT_MAX};
-use klamm_transport::rustls::StreamOwned;
+use klamm_harness::security::{Certificates, create_user};
+use klamm_harness::{Broker, Setup, WAIT_MAX, eventually};
 use klamm_transport::ClientTls;
+use klamm_transport::rustls::StreamOwned;
 
 const PASSWORD: &str = "s3cret:pw";
 /// `alice` with [`PASSWORD`], the same with another one, and an unknown user with the first.

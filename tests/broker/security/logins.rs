@@ -8,11 +8,11 @@ use klamm::client::{Credentials, ScramMechanism};
 use klamm::model::ErrorCode;
 use klamm::protocol::alter_user_scram_credentials::{self as alter, ScramCredentialDeletion};
 use klamm::protocol::sasl::node::NodeKey;
-use klamm::protocol::{api_versions, fetch, metadata, produce, sasl_handshake, ApiKey, Encoding};
-use klamm_harness::requests::{fetch_request, produce_request, ACKS_ALL};
+use klamm::protocol::{ApiKey, Encoding, api_versions, fetch, metadata, produce, sasl_handshake};
+use klamm_harness::requests::{ACKS_ALL, fetch_request, produce_request};
 use klamm_harness::security::{create_user, set_password};
-use klamm_harness::wire::{framed, greeting, Event, Wire};
-use klamm_harness::{batches, eventually, Broker, Setup, ENCODINGS};
+use klamm_harness::wire::{Event, Wire, framed, greeting};
+use klamm_harness::{Broker, ENCODINGS, Setup, batches, eventually};
 use rskafka::client::{ClientBuilder, SaslConfig};
 
 const PASSWORD: &str = "correct hörse";
@@ -60,9 +60,11 @@ fn an_unauthenticated_connection_is_refused_all_but_the_greeting() {
         native.send_bytes(&framed(&header)).unwrap();
         let refusal = native.receive::<metadata::Api>().unwrap().1.unwrap_err();
         assert_eq!(refusal.code, ErrorCode::SaslAuthenticationFailed, "{api:?}");
-        assert!(refusal
-            .message
-            .contains("accepts SCRAM-SHA-256, SCRAM-SHA-512"));
+        assert!(
+            refusal
+                .message
+                .contains("accepts SCRAM-SHA-256, SCRAM-SHA-512")
+        );
         native.expect_close(api.name());
     }
     assert!(!is_served(&mut broker.connect_kafka()));
@@ -256,12 +258,14 @@ async fn another_implementation_of_scram_logs_in_with_both_hashes() {
         };
         let client = ClientBuilder::new(vec![broker.kafka.to_string()]).sasl_config(sasl);
         let client = tokio::time::timeout(klamm_harness::WAIT_MAX, client.build()).await;
-        assert!(client
-            .unwrap()
-            .unwrap()
-            .list_topics()
-            .await
-            .unwrap()
-            .is_empty());
+        assert!(
+            client
+                .unwrap()
+                .unwrap()
+                .list_topics()
+                .await
+                .unwrap()
+                .is_empty()
+        );
     }
 }

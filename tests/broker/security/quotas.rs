@@ -12,8 +12,8 @@ use klamm::protocol::{create_partitions, create_topics, delete_topics, fetch, me
 use klamm_harness::batches::{batch, records};
 use klamm_harness::http::{get, http_address};
 use klamm_harness::requests::*;
-use klamm_harness::wire::{frame, Wire};
-use klamm_harness::{eventually, Broker, Setup, ENCODINGS};
+use klamm_harness::wire::{Wire, frame};
+use klamm_harness::{Broker, ENCODINGS, Setup, eventually};
 
 /// The longest pause after a Produce request.
 const LONG_PAUSE: Duration = Duration::from_secs(20);

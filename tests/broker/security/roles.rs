@@ -9,13 +9,13 @@ use klamm::model::{
     Acl, ErrorCode, Operation, Permission, Principal, Resource, ResourceType, TopicId,
 };
 use klamm::protocol::{
-    alter_roles, consumer_group_heartbeat, create_acls, describe_roles, explain_access,
-    find_coordinator, Request,
+    Request, alter_roles, consumer_group_heartbeat, create_acls, describe_roles, explain_access,
+    find_coordinator,
 };
 use klamm_harness::requests::ACKS_ALL;
-use klamm_harness::security::{create_user, Certificates};
-use klamm_harness::wire::{frame_of_version, Wire};
-use klamm_harness::{batches, eventually, Broker, Setup, WAIT_MAX};
+use klamm_harness::security::{Certificates, create_user};
+use klamm_harness::wire::{Wire, frame_of_version};
+use klamm_harness::{Broker, Setup, WAIT_MAX, batches, eventually};
 
 /// Anonymous is the administrator.
 fn setup(authentication: &str) -> Setup {

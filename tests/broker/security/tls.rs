@@ -14,7 +14,7 @@ use klamm::client::{
 use klamm::model::{Acl, ErrorCode, Operation, Principal, Resource, Timestamp};
 use klamm_harness::http::{get, http_address};
 use klamm_harness::rng::Rng;
-use klamm_harness::security::{create_user, Certificates};
+use klamm_harness::security::{Certificates, create_user};
 use klamm_harness::wire::Wire;
 use klamm_harness::{Broker, Setup, WAIT_MAX};
 use rustix::process::Signal;
@@ -118,9 +118,11 @@ async fn a_mismatch_of_tls_is_explained_on_both_sides() {
     assert!(told.contains("it isn't signed by a trusted CA"), "{told}");
 
     let off = setup(&certificates, "off", "none").start();
-    assert!(refusal(&off, tls())
-        .await
-        .contains("its listener may not have TLS"));
+    assert!(
+        refusal(&off, tls())
+            .await
+            .contains("its listener may not have TLS")
+    );
     off.wait_for_log("listeners.native.tls is \"off\"");
 
     let optional = setup(&certificates, "optional", "none").start();
@@ -170,13 +172,15 @@ async fn a_certificate_or_a_password_says_who_the_caller_is() {
     );
     assert_eq!(code(tls()).await, Some(failed));
     assert_eq!(code(of("admin")).await, Some(failed), "no rule matches");
-    assert!(create(certified(
-        &certificates,
-        &Certificates::new(),
-        "admin.example"
-    ))
-    .await
-    .is_err());
+    assert!(
+        create(certified(
+            &certificates,
+            &Certificates::new(),
+            "admin.example"
+        ))
+        .await
+        .is_err()
+    );
     create(of("Admin.example")).await.unwrap();
 
     let unencrypted = Wire::connect(broker.address)
@@ -236,9 +240,11 @@ async fn unfinished_handshakes_keep_no_client_out() {
         socket
     };
     let _slow: Vec<TcpStream> = (0..40).map(begin).collect();
-    assert!(connect(&broker, encrypted(certificates.trusted()))
-        .await
-        .is_ok());
+    assert!(
+        connect(&broker, encrypted(certificates.trusted()))
+            .await
+            .is_ok()
+    );
     broker.stop();
 }
 

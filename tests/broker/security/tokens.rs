@@ -10,13 +10,13 @@ use std::net::{SocketAddr, TcpStream};
 use klamm::client::Credentials;
 use klamm::model::{Acl, ErrorCode, Operation, Principal, Resource};
 use klamm::protocol::sasl::oauth;
-use klamm::protocol::{create_acls, explain_access, fetch, metadata, Encoding};
+use klamm::protocol::{Encoding, create_acls, explain_access, fetch, metadata};
 use klamm_harness::requests::fetch_request;
 use klamm_harness::security::Certificates;
 use klamm_harness::wire::Wire;
 use klamm_harness::{Broker, Setup, WAIT_MAX};
-use klamm_transport::rustls::StreamOwned;
 use klamm_transport::ClientTls;
+use klamm_transport::rustls::StreamOwned;
 use tokio::net::TcpListener;
 use tokio::runtime::Builder;
 

@@ -5,9 +5,9 @@ use std::path::Path;
 
 use klamm::client::Client;
 use klamm::model::{ErrorCode, ScramMechanism};
+use klamm::protocol::Opaque;
 use klamm::protocol::alter_user_scram_credentials::{Api, Request, ScramCredentialUpsertion};
 use klamm::protocol::sasl::scram;
-use klamm::protocol::Opaque;
 use klamm_harness::Setup;
 
 #[tokio::test]

@@ -12,8 +12,8 @@ use klamm::model::Offset;
 use klamm_harness::mixed_writers::TOPIC;
 use tokio::runtime;
 
-use super::{Member, Task};
 use super::{COMMIT_INTERVAL, HEARTBEAT_INTERVAL, MAX_POLL_INTERVAL, POLL, SESSION};
+use super::{Member, Task};
 
 /// The pause after an error: all nodes may be down.
 const RETRY_DELAY: Duration = Duration::from_millis(20);

@@ -12,8 +12,8 @@ use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode};
 use rdkafka::message::Message;
 use rdkafka::{ClientConfig, ClientContext, Offset, TopicPartitionList};
 
-use super::{Member, Protocol, Task};
 use super::{COMMIT_INTERVAL, HEARTBEAT_INTERVAL, MAX_POLL_INTERVAL, POLL, SESSION};
+use super::{Member, Protocol, Task};
 use crate::journal::{Entry, Moment};
 
 /// The debug contexts that librdkafka logs to stderr (`cgrp`, `broker` …).

@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use klamm::model::Outcome;
 use klamm_harness::mixed_writers::PARTITIONS;
 use klamm_harness::raw_cluster::RawCluster;
-use klamm_harness::{process, Cluster, WAIT_MAX};
+use klamm_harness::{Cluster, WAIT_MAX, process};
 use rustix::process::Signal;
 use tempfile::TempDir;
 
@@ -22,8 +22,8 @@ use crate::journal;
 use crate::member::Library;
 use crate::member_fault::Members;
 use crate::readers::Readers;
-use history::{check_atomic, check_copy, check_reader, Fate, Partition, Transaction, Violation};
-use worker::{Entry, Task, Workload, WORKERS};
+use history::{Fate, Partition, Transaction, Violation, check_atomic, check_copy, check_reader};
+use worker::{Entry, Task, WORKERS, Workload};
 
 /// The writers' topic.
 pub const SOURCE: &str = "transfers";

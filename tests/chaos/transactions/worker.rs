@@ -18,7 +18,7 @@ use klamm::model::Outcome;
 use klamm_harness::mixed_writers::PARTITIONS;
 
 use crate::journal::Journal;
-use crate::member::{end_of_input, program, Library};
+use crate::member::{Library, end_of_input, program};
 
 /// Shorter than some faults.
 const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(4);

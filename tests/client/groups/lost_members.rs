@@ -10,8 +10,8 @@ use tokio::runtime::Runtime;
 use tokio::sync::mpsc::unbounded_channel;
 
 use super::{
-    await_shared, broker, expect, from_the_beginning, group, numbers, write, Events, Notice,
-    Worker, PARTITIONS, POLL, SESSION, TEST_TIMEOUT, TOPIC,
+    Events, Notice, PARTITIONS, POLL, SESSION, TEST_TIMEOUT, TOPIC, Worker, await_shared, broker,
+    expect, from_the_beginning, group, numbers, write,
 };
 use crate::{client, create};
 

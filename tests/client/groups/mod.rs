@@ -10,7 +10,7 @@ use klamm::client::{
     ProducerConfig, ProducerRecord, RebalanceListener, TopicPartition,
 };
 use klamm::model::Offset;
-use klamm_harness::{eventually_async, Node};
+use klamm_harness::{Node, eventually_async};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
 
 mod lost_members;

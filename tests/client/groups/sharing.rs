@@ -9,8 +9,8 @@ use klamm_harness::eventually_async;
 use tokio::sync::mpsc::unbounded_channel;
 
 use super::{
-    await_shared, broker, committed, expect, from_the_beginning, group, write, Notice, Worker,
-    GROUP, PARTITIONS, POLL, TEST_TIMEOUT, TOPIC,
+    GROUP, Notice, PARTITIONS, POLL, TEST_TIMEOUT, TOPIC, Worker, await_shared, broker, committed,
+    expect, from_the_beginning, group, write,
 };
 use crate::{client, create};
 

@@ -79,11 +79,12 @@ async fn offsets_count_with_their_transaction_and_a_rewind_repeats_the_rest() {
     consumer.leave().await;
     feed(&client, 1).await;
     let mut next = member(&client, IN, Commits::Explicit);
-    assert!(next
-        .poll(Duration::from_millis(300))
-        .await
-        .unwrap()
-        .is_empty());
+    assert!(
+        next.poll(Duration::from_millis(300))
+            .await
+            .unwrap()
+            .is_empty()
+    );
     pending.commit().await.unwrap();
     assert_eq!(poll(&mut next, 1).await, [3]);
 }

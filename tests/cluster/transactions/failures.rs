@@ -6,13 +6,13 @@ use klamm::client::NewTopic;
 use klamm::model::Outcome::{Abort, Commit};
 use klamm::model::{ErrorCode, TransactionVersion};
 use klamm::protocol::end_txn;
+use klamm_harness::NODES;
 use klamm_harness::network::{Cut, Network};
 use klamm_harness::raw_cluster::Role;
-use klamm_harness::raw_producer::{RawProducer, PROTOCOLS, STATE_TOPIC};
+use klamm_harness::raw_producer::{PROTOCOLS, RawProducer, STATE_TOPIC};
 use klamm_harness::wire::Wire;
-use klamm_harness::NODES;
 
-use super::{await_state, Testbed, GROUP, NO_TIMEOUT};
+use super::{GROUP, NO_TIMEOUT, Testbed, await_state};
 
 /// The timeout of the transactions whose producers die.
 const TIMEOUT: Duration = Duration::from_secs(3);

@@ -4,14 +4,14 @@ use std::marker::PhantomData;
 
 use klamm::model::Outcome::{Abort, Commit};
 use klamm::model::{ErrorCode, TransactionVersion};
-use klamm::protocol::{end_txn, produce, Api};
+use klamm::protocol::{Api, end_txn, produce};
 use klamm_harness::proxy::{Direction, Proxy};
 use klamm_harness::raw_cluster::Role;
-use klamm_harness::raw_producer::{RawProducer, PROTOCOLS};
+use klamm_harness::raw_producer::{PROTOCOLS, RawProducer};
 use klamm_harness::requests::only_result;
 use klamm_harness::wire::Wire;
 
-use super::{await_state, Testbed};
+use super::{Testbed, await_state};
 
 /// A request that was sent, and that a proxy holds back.
 struct Held<A> {

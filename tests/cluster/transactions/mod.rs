@@ -11,8 +11,8 @@ use klamm::model::Outcome::{Abort, Commit};
 use klamm::model::{BrokerId, ErrorCode, TransactionVersion};
 use klamm::protocol::offset_fetch::{self, OffsetFetchRequestGroup, OffsetFetchRequestTopic};
 use klamm_harness::raw_cluster::{RawCluster, Role};
-use klamm_harness::raw_producer::{RawProducer, PROTOCOLS, STATE_PARTITIONS, STATE_TOPIC};
-use klamm_harness::{eventually, Cluster, NODES};
+use klamm_harness::raw_producer::{PROTOCOLS, RawProducer, STATE_PARTITIONS, STATE_TOPIC};
+use klamm_harness::{Cluster, NODES, eventually};
 
 /// No test takes so long.
 const NO_TIMEOUT: Duration = Duration::from_secs(600);

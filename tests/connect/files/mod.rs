@@ -7,10 +7,10 @@ use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use klamm_harness::connect::{append, STRING_CONVERTER};
+use klamm_harness::connect::{STRING_CONVERTER, append};
 use klamm_harness::node::free_address;
-use klamm_harness::{binary, Connect, Node};
-use serde_json::{json, Value};
+use klamm_harness::{Connect, Node, binary};
+use serde_json::{Value, json};
 
 /// The node's directory for connectors.
 fn files_of(node: &Node) -> PathBuf {
@@ -35,11 +35,13 @@ fn rotate(log: &Path, generation: usize, copies: bool) {
         fs::rename(log, rotated(generation)).unwrap();
     }
     if generation > 0 {
-        assert!(Command::new("gzip")
-            .arg(rotated(generation - 1))
-            .status()
-            .unwrap()
-            .success());
+        assert!(
+            Command::new("gzip")
+                .arg(rotated(generation - 1))
+                .status()
+                .unwrap()
+                .success()
+        );
     }
 }
 

@@ -8,8 +8,8 @@
 //!   `{"float32": "1.5"}`, `{"bytes": "00ff"}`, `{"decimal": "1.50"}`, `{"date": days}`, `{"time": ms}`,
 //!   `{"timestamp": ms}`, `{"map": [[key, value]]}`, `{"struct": [value]}`.
 
-use klamm_connect::{java, logical, Data, Field, Schema, Struct, Type, Value};
-use serde_json::{json, Value as Json};
+use klamm_connect::{Data, Field, Schema, Struct, Type, Value, java, logical};
+use serde_json::{Value as Json, json};
 
 pub fn read_data(pair: &Json) -> Data {
     let schema = Some(&pair[0]).filter(|it| !it.is_null()).map(read_schema);
@@ -101,11 +101,7 @@ fn write_schema(schema: &Schema) -> Json {
             .default()
             .map(|it| ("default".into(), write_value(it, Some(schema)))),
     );
-    if object.len() == 1 {
-        kind.into()
-    } else {
-        json
-    }
+    if object.len() == 1 { kind.into() } else { json }
 }
 
 /// The schemas of a map's keys, and of its values or an array's items.
@@ -125,7 +121,7 @@ fn read_value(json: &Json, schema: Option<&Schema>) -> Value {
         Json::Number(number) => return number.as_i64().unwrap().into(),
         Json::String(text) => return text.as_str().into(),
         Json::Array(items) => {
-            return Value::Array(items.iter().map(|it| read_value(it, values)).collect())
+            return Value::Array(items.iter().map(|it| read_value(it, values)).collect());
         }
         Json::Object(object) => object.iter().next().unwrap(),
     };

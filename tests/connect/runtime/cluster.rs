@@ -5,8 +5,8 @@ use std::time::Instant;
 
 use klamm::model::{BrokerId, CONNECT_TOPIC};
 use klamm_harness::connect::append;
-use klamm_harness::{eventually, Connect, NODES};
-use serde_json::{json, Value};
+use klamm_harness::{Connect, NODES, eventually};
+use serde_json::{Value, json};
 
 use super::{file_source, start_cluster, wire, with};
 

@@ -8,10 +8,10 @@ mod upgrade;
 
 use std::path::Path;
 
-use klamm_harness::connect::{start_node, FEW_PARTITIONS, STRING_CONVERTER};
+use klamm_harness::connect::{FEW_PARTITIONS, STRING_CONVERTER, start_node};
 use klamm_harness::wire::Wire;
 use klamm_harness::{Cluster, Node};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 fn start_cluster(settings: &[(&str, &str)]) -> Cluster {
     Cluster::start_with(

@@ -5,8 +5,8 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use klamm_harness::connect::{append, start_java_worker};
-use klamm_harness::{http, Connect, WAIT_MAX};
-use serde_json::{json, Value};
+use klamm_harness::{Connect, WAIT_MAX, http};
+use serde_json::{Value, json};
 
 use super::{file_source, start_node, wire, with};
 

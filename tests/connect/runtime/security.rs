@@ -1,15 +1,15 @@
 //! Who may do what with connectors, and what stays secret.
 
-use base64::prelude::{Engine, BASE64_STANDARD};
+use base64::prelude::{BASE64_STANDARD, Engine};
 use klamm::model::{
-    Acl, ErrorCode, Operation, Principal, Resource, CONNECT_OFFSETS_TOPIC, CONNECT_TOPIC,
+    Acl, CONNECT_OFFSETS_TOPIC, CONNECT_TOPIC, ErrorCode, Operation, Principal, Resource,
 };
 use klamm::protocol::create_acls;
 use klamm_harness::connect::append;
 use klamm_harness::node::free_address;
 use klamm_harness::security::create_user;
-use klamm_harness::{batches, eventually, http, Connect, Node};
-use serde_json::{json, Value};
+use klamm_harness::{Connect, Node, batches, eventually, http};
+use serde_json::{Value, json};
 
 use super::{file_source, start_node, wire, with};
 
@@ -27,11 +27,12 @@ fn secured(rights: &[(&str, Operation, Resource<'_>)]) -> Node {
     for (user, operation, resource) in rights {
         create_user(&mut wire, user, PASSWORD);
         let creations = vec![(&Acl::allow(Principal::user(user), *operation, *resource)).into()];
-        assert!(wire
-            .call::<create_acls::Api>(&create_acls::Request { creations })
-            .results[0]
-            .error_code
-            .is_ok());
+        assert!(
+            wire.call::<create_acls::Api>(&create_acls::Request { creations })
+                .results[0]
+                .error_code
+                .is_ok()
+        );
     }
     node
 }
@@ -186,9 +187,11 @@ fn secrets_are_used_but_never_shown() {
     });
     let mut seen = vec![connect.ok("PUT", "/connectors/a/config", &config)];
     // The sandbox's refusal names the host.
-    assert!(connect
-        .await_failure("a")
-        .contains("connecting to [hidden]:"));
+    assert!(
+        connect
+            .await_failure("a")
+            .contains("connecting to [hidden]:")
+    );
 
     let shown = connect.ok("GET", "/connectors/a/config", &Value::Null);
     assert_eq!(shown["value.converter.basic.auth.user.info"], "[hidden]");
@@ -261,11 +264,13 @@ fn a_later_user_of_the_same_name_owns_nothing() {
         .0
     };
     assert_eq!(status("PUT"), 201);
-    assert!(Connect::of(&node)
-        .klamm(&["user", "delete", "alice", "--keep-acls"])
-        .status()
-        .unwrap()
-        .success());
+    assert!(
+        Connect::of(&node)
+            .klamm(&["user", "delete", "alice", "--keep-acls"])
+            .status()
+            .unwrap()
+            .success()
+    );
     create_user(&mut wire(&node), "alice", PASSWORD);
     assert_eq!(
         request_as(&node, "alice", "GET", "/connectors", &Value::Null),

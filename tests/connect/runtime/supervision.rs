@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use klamm_harness::connect::append;
-use klamm_harness::{eventually, http, Connect, Node};
+use klamm_harness::{Connect, Node, eventually, http};
 use serde_json::Value;
 
 use super::{file_source, start_node, wire, with};
@@ -45,7 +45,9 @@ fn a_task_continues_at_its_offset_whichever_actor_panics() {
         metrics.contains("\nkafka_connect_worker_task_count 1\n"),
         "{metrics}"
     );
-    assert!(metrics.contains(r#"kafka_connect_connector_status{connector="a",status="running"} 1"#));
+    assert!(
+        metrics.contains(r#"kafka_connect_connector_status{connector="a",status="running"} 1"#)
+    );
 }
 
 #[test]
@@ -61,9 +63,11 @@ fn a_failed_task_stays_so_until_it_is_restarted() {
     );
     std::fs::remove_file(&names).unwrap();
     connect.ok("POST", "/connectors/a/tasks/0/restart", &Value::Null);
-    assert!(connect
-        .await_failure("a")
-        .starts_with("topic: can't read names in the data directory's secrets/"));
+    assert!(
+        connect
+            .await_failure("a")
+            .starts_with("topic: can't read names in the data directory's secrets/")
+    );
     assert_eq!(wire(&node).actor("connector_task", "a-0").state, "offline");
 
     // A node handles changes in order, so it has acted on the earlier ones when a new connector runs.
@@ -107,9 +111,10 @@ fn a_task_that_hangs_holds_up_nothing() {
     let (mut node, connect, file) = copying();
     let mut wire = wire(&node);
     let mut stall = |task| {
-        assert!(wire
-            .inject("connector_task", task, "stall", 3_600_000)
-            .is_ok())
+        assert!(
+            wire.inject("connector_task", task, "stall", 3_600_000)
+                .is_ok()
+        )
     };
     stall("a-0");
     connect.start("b", &file_source("a", "b"));

@@ -1,8 +1,8 @@
 //! Clusters that were started with an earlier build.
 
 use klamm::model::CONNECT_TOPIC;
-use klamm_harness::connect::{append, FEW_PARTITIONS};
-use klamm_harness::{binary, eventually, http, Connect, Node, NODES};
+use klamm_harness::connect::{FEW_PARTITIONS, append};
+use klamm_harness::{Connect, NODES, Node, binary, eventually, http};
 
 use super::{file_source, start_cluster, wire};
 

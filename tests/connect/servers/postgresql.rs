@@ -31,12 +31,14 @@ impl PostgreSql {
     /// Starts a new server, and waits until it accepts connections.
     pub fn start() -> PostgreSql {
         let directory = tempfile::tempdir().unwrap();
-        assert!(script()
-            .arg("init")
-            .arg(directory.path())
-            .status()
-            .unwrap()
-            .success());
+        assert!(
+            script()
+                .arg("init")
+                .arg(directory.path())
+                .status()
+                .unwrap()
+                .success()
+        );
         let mut server = PostgreSql {
             directory,
             port: 0,

@@ -5,9 +5,9 @@ use klamm::model::Timestamp;
 use klamm::record::Header;
 use klamm_harness::connect::append;
 use klamm_harness::{eventually, http};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
-use super::{numbers, sink_offset, Site};
+use super::{Site, numbers, sink_offset};
 
 const JSON_CONVERTER: &str = "org.apache.kafka.connect.json.JsonConverter";
 

@@ -11,9 +11,9 @@ use std::ops::Range;
 use std::path::PathBuf;
 
 use klamm::client::{Admin, Client, NewTopic};
-use klamm_harness::connect::{append, STRING_CONVERTER};
-use klamm_harness::{eventually, Cluster, Connect, Node};
-use serde_json::{json, Value};
+use klamm_harness::connect::{STRING_CONVERTER, append};
+use klamm_harness::{Cluster, Connect, Node, eventually};
+use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 

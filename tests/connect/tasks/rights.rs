@@ -1,13 +1,13 @@
 //! A task has the rights of its connector's user, as long as that user has them.
 
-use base64::prelude::{Engine, BASE64_STANDARD};
+use base64::prelude::{BASE64_STANDARD, Engine};
 use klamm::client::{GroupOffsets, ProducerConfig, TransactionError};
 use klamm::model::{ErrorCode, Offset};
 use klamm_harness::security::Certificates;
 use klamm_harness::{eventually, http};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
-use super::{sink_offset, Site};
+use super::{Site, sink_offset};
 
 const PASSWORD: &str = "correct-horse";
 

@@ -3,9 +3,9 @@
 use klamm::client::{ProducerConfig, ProducerRecord};
 use klamm::model::{BrokerId, Offset};
 use klamm_harness::eventually;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
-use super::{numbers, sink_offset, Site};
+use super::{Site, numbers, sink_offset};
 
 fn members<Brokers>(site: &Site<Brokers>) -> Vec<usize> {
     let group = site.admin(async |admin| admin.group_members("connect-c").await);

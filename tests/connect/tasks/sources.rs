@@ -10,9 +10,9 @@ use klamm::client::{
 use klamm::model::BrokerId;
 use klamm_harness::connect::append;
 use klamm_harness::eventually;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
-use super::{numbers, text_of, Site};
+use super::{Site, numbers, text_of};
 
 #[test]
 fn no_line_is_lost_or_doubled_when_the_node_is_killed_in_the_middle_of_a_stream() {
@@ -180,9 +180,11 @@ fn a_missing_topic_is_created_by_the_rules_and_again_after_its_deletion() {
         );
         let configs =
             site.admin(async |admin| admin.describe_configs(&Resource::Topic("t".into())).await);
-        assert!(configs
-            .iter()
-            .any(|it| it.name == "retention.ms" && it.value.as_deref() == Some("12345678")));
+        assert!(
+            configs
+                .iter()
+                .any(|it| it.name == "retention.ms" && it.value.as_deref() == Some("12345678"))
+        );
         site.admin(async |admin| admin.delete_topic("t").await);
     }
     site.append("u", &["a"]);
@@ -193,10 +195,11 @@ fn a_missing_topic_is_created_by_the_rules_and_again_after_its_deletion() {
             json!({ "topic.creation.default.replication.factor": 3 }),
         ),
     );
-    assert!(site
-        .connect
-        .await_failure("c")
-        .contains("can't create topic u"));
+    assert!(
+        site.connect
+            .await_failure("c")
+            .contains("can't create topic u")
+    );
 }
 
 #[test]

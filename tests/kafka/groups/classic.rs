@@ -6,11 +6,11 @@ use std::sync::mpsc::channel;
 
 use klamm::client::Assignor;
 use klamm_harness::binary::klamm;
-use klamm_harness::{eventually, Node};
+use klamm_harness::{Node, eventually};
 
 use super::{
-    broker, expect, restart_and_give_up, share, wait_until_shared, write, Member, PARTITIONS,
-    STRATEGY, TOPIC,
+    Member, PARTITIONS, STRATEGY, TOPIC, broker, expect, restart_and_give_up, share,
+    wait_until_shared, write,
 };
 use crate::exchange::create_topic;
 use crate::report::{Client, Row};

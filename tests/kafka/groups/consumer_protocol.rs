@@ -3,8 +3,8 @@
 use std::sync::mpsc::channel;
 
 use super::{
-    broker, expect, restart_and_give_up, share, wait_until_shared, write, Member, CONSUMER,
-    PARTITIONS, STRATEGY, TOPIC,
+    CONSUMER, Member, PARTITIONS, STRATEGY, TOPIC, broker, expect, restart_and_give_up, share,
+    wait_until_shared, write,
 };
 use crate::exchange::create_topic;
 use crate::report::{Client, Row};

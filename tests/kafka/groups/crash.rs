@@ -2,13 +2,13 @@
 
 use std::sync::mpsc::channel;
 
-use klamm_harness::{eventually, Node};
+use klamm_harness::{Node, eventually};
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::{Offset, TopicPartitionList};
 
-use super::{broker, expect, wait_until_shared, write, Member, CONSUMER, PARTITIONS, TOPIC};
+use super::{CONSUMER, Member, PARTITIONS, TOPIC, broker, expect, wait_until_shared, write};
 use crate::exchange::create_topic;
-use crate::library::{rdkafka, WAIT};
+use crate::library::{WAIT, rdkafka};
 use crate::report::{Client, Row};
 
 /// The group's committed offsets, by partition.

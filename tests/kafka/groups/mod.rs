@@ -2,22 +2,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::mpsc::{channel, Receiver, Sender};
+use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
 use klamm::client::{Assignor, Commits, ConsumerConfig, GroupConfig, OffsetReset};
-use klamm_harness::{eventually, Node};
+use klamm_harness::{Node, eventually};
+use rdkafka::ClientContext;
 use rdkafka::config::ClientConfig;
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer, ConsumerContext, Rebalance};
 use rdkafka::message::Message;
 use rdkafka::producer::FutureProducer;
-use rdkafka::ClientContext;
 
 use crate::entry::Entry;
 use crate::exchange::create_topic;
-use crate::library::{rdkafka, send, WAIT};
+use crate::library::{WAIT, rdkafka, send};
 
 mod classic;
 mod consumer_protocol;

@@ -4,8 +4,8 @@ use bytes::{Bytes, BytesMut};
 use klamm::actors::peer::PeerHandle;
 use klamm::model::{BrokerId, ClusterId, Incarnation};
 use klamm::protocol::peer::{
-    decode_welcome, ready, split_handshake_frame, FrameReader, FrameWriter, HandshakeFrameError,
-    Hello, Kind, Lane, Message, Outgoing, PeerSecret, Refusal, RefusalCode, Transcript,
+    FrameReader, FrameWriter, HandshakeFrameError, Hello, Kind, Lane, Message, Outgoing,
+    PeerSecret, Refusal, RefusalCode, Transcript, decode_welcome, ready, split_handshake_frame,
 };
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use klamm::protocol::peer::{CallErrorCode, Kind, Message, Outgoing};
 use tokio::io::AsyncWriteExt;
 
-use super::{hello, still_serves, victim, Insider};
+use super::{Insider, hello, still_serves, victim};
 use crate::harness::*;
 
 #[test]

@@ -6,12 +6,12 @@ use bytes::BytesMut;
 use klamm::actors::peer::Down;
 use klamm::model::{BrokerId, ClusterId, Incarnation};
 use klamm::protocol::peer::{
-    ready, welcome, Challenge, FrameWriter, Hello, Kind, Lane, Message, Outgoing, PeerSecret,
-    Proof, RefusalCode, Transcript,
+    Challenge, FrameWriter, Hello, Kind, Lane, Message, Outgoing, PeerSecret, Proof, RefusalCode,
+    Transcript, ready, welcome,
 };
 use tokio::net::TcpListener;
 
-use super::{converse, hello, still_serves, victim, Insider, RawPeer};
+use super::{Insider, RawPeer, converse, hello, still_serves, victim};
 use crate::harness::*;
 
 #[test]

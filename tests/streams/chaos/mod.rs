@@ -10,16 +10,16 @@ use std::cell::Cell;
 use std::time::Instant;
 
 use klamm_harness::rng::Rng;
-use klamm_harness::{env_number, Cluster, NODES};
+use klamm_harness::{Cluster, NODES, env_number};
 use klamm_streams::Client;
 use tempfile::TempDir;
 use tokio::time::sleep;
 
 use crate::app::SECOND;
 use crate::topics::Reader;
+use Fault::*;
 use checker::Checker;
 use worker::Worker;
-use Fault::*;
 
 #[derive(Clone, Copy, Debug)]
 enum Fault {

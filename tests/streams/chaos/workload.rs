@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use klamm_streams::{Client, JoinWindow, Timestamp, Topology, Windows};
 
-use crate::app::{counts, final_counts, numbers, SECOND};
+use crate::app::{SECOND, counts, final_counts, numbers};
 use crate::topics::{record, write};
 
 pub const PARTITIONS: i32 = 2;

@@ -1,7 +1,7 @@
 //! The supervisor's side of a handle: it starts and ends replicas, and lets them sleep.
 
-use std::sync::atomic::Ordering::{Relaxed, SeqCst};
 use std::sync::Arc;
+use std::sync::atomic::Ordering::{Relaxed, SeqCst};
 
 use actix::dev::channel::channel;
 use actix::prelude::*;

@@ -2,8 +2,8 @@
 
 mod lifecycle;
 
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed, Ordering::SeqCst};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed, Ordering::SeqCst};
 use std::time::{Duration, Instant};
 
 use actix::prelude::*;
@@ -75,7 +75,7 @@ impl Asker {
 
 impl Drop for Asker {
     fn drop(&mut self) {
-        self.0 .0.askers.fetch_sub(1, SeqCst);
+        self.0.0.askers.fetch_sub(1, SeqCst);
     }
 }
 

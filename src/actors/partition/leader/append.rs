@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use actix::prelude::*;
 
-use super::{is_failure, PartitionLeader};
+use super::{PartitionLeader, is_failure};
 use crate::latency::{MAILBOX_WAIT, REPLICATION};
 use crate::partition::messages::{Append, AppendItem, AppendReceipt, AppendResult, AppendTicket};
 use crate::partition::traffic::Appended;

@@ -56,17 +56,17 @@ impl PartitionLeader {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::atomic::{AtomicBool, Ordering};
     use std::sync::Arc;
+    use std::sync::atomic::{AtomicBool, Ordering};
 
     use async_trait::async_trait;
 
-    use super::super::isr::Metadata;
-    use super::super::tests::{lead_beside, registered, NODE, WAIT_MAX};
     use super::super::Read;
+    use super::super::isr::Metadata;
+    use super::super::tests::{NODE, WAIT_MAX, lead_beside, registered};
     use crate::partition::FirstBatch;
-    use klamm_engine::metadata::change::{Change, Decided};
     use klamm_engine::metadata::MetadataImage;
+    use klamm_engine::metadata::change::{Change, Decided};
     use klamm_model::{BrokerId, ErrorCode, Isolation, LeaderEpoch, Offset};
 
     /// A controller that can't be reached at first.

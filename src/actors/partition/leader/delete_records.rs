@@ -5,7 +5,7 @@
 
 use actix::prelude::*;
 use tokio::sync::oneshot;
-use tokio::time::{timeout_at, Instant};
+use tokio::time::{Instant, timeout_at};
 
 use super::PartitionLeader;
 use crate::partition::log_keeper::refusal;

@@ -9,9 +9,9 @@ use async_trait::async_trait;
 
 use super::PartitionLeader;
 use crate::controller::ControllerHandle;
+use klamm_engine::metadata::MetadataImage;
 use klamm_engine::metadata::alter_partition::{IsrChange, IsrMember, IsrOutcome};
 use klamm_engine::metadata::change::{Change, Decided};
-use klamm_engine::metadata::MetadataImage;
 use klamm_engine::replica::IsrProposal;
 use klamm_model::{BrokerId, Incarnation, PartitionEpoch, Uptime};
 
@@ -161,10 +161,10 @@ impl PartitionLeader {
 mod tests {
     use std::sync::Mutex;
 
-    use tokio::sync::mpsc::{unbounded_channel, UnboundedSender};
+    use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
     use uuid::Uuid;
 
-    use super::super::tests::{lead_beside, registered, NODE, WAIT_MAX};
+    use super::super::tests::{NODE, WAIT_MAX, lead_beside, registered};
     use super::*;
     use crate::peer::PeerIdentity;
     use crate::replication::FollowerReply;

@@ -53,7 +53,7 @@ impl PartitionLeader {
                 return Ok(at(start, epoch));
             }
             LATEST_TIERED_TIMESTAMP | EARLIEST_PENDING_UPLOAD_TIMESTAMP => {
-                return Ok(Located::At(NOTHING_FOUND))
+                return Ok(Located::At(NOTHING_FOUND));
             }
             MAX_TIMESTAMP => {
                 self.check_end_is_known(ErrorCode::OffsetNotAvailable)?;
@@ -63,7 +63,7 @@ impl PartitionLeader {
                 return Err(Refusal::new(
                     ErrorCode::UnsupportedVersion,
                     format!("timestamp {timestamp} is neither a time nor a known special value"),
-                ))
+                ));
             }
             timestamp => TimestampQuery::AtOrAfter(timestamp),
         };

@@ -26,7 +26,7 @@ use actix::prelude::*;
 
 use super::closing::{close, sleep};
 use super::isolation::readable_to;
-use super::log_keeper::{refusal, Cleaning, LogActor, LogKeeper, Synced};
+use super::log_keeper::{Cleaning, LogActor, LogKeeper, Synced, refusal};
 use super::messages::{
     AppendItem, AppendTicket, Close, ListProducers, Read, ReadFrom, ReadReply, Rested, Sleep,
     Update,
@@ -39,8 +39,8 @@ use crate::exit_guard::ExitGuard;
 use crate::replication::Replicator;
 use crate::status::ActorStatus;
 use klamm_engine::replica::{
-    nearest, reachable_rack, LeaderReplica, LeaderStart, Membership, ReadsBeyondEnd, Released,
-    ReplicaSelector, Verifications,
+    LeaderReplica, LeaderStart, Membership, ReadsBeyondEnd, Released, ReplicaSelector,
+    Verifications, nearest, reachable_rack,
 };
 use klamm_engine::supervision::Assignment;
 use klamm_engine::tier::Recovery;
@@ -55,7 +55,7 @@ use replicate::Pushing;
 pub use acknowledged::AwaitAcknowledged;
 pub use delete_records::{DeleteRecords, Deleted};
 pub use isr::{IsrProposer, Metadata};
-pub(super) use locate::{found_at, NOTHING_FOUND};
+pub(super) use locate::{NOTHING_FOUND, found_at};
 pub use recovery::RestoreMarker;
 pub use replicate::FollowerReplied;
 pub use transactions::{AppendMarker, MarkerRequest, TransactionVerifier};

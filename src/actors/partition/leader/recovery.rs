@@ -51,7 +51,9 @@ impl PartitionLeader {
         };
         if let end @ Offset(1..) = self.keeper.log.end_offset() {
             let name = self.status.name();
-            log::warn!("partition {name}: the log ends at offset {end} without records that the bucket has: continuing at offset {offset}");
+            log::warn!(
+                "partition {name}: the log ends at offset {end} without records that the bucket has: continuing at offset {offset}"
+            );
         }
         self.gauges.expect_cut(Offset::ZERO);
         let job = self.keeper.log.begin_reset(offset, Timestamp::now());

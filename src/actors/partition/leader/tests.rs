@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use futures_util::future::join_all;
-use tokio::sync::mpsc::{unbounded_channel, UnboundedSender};
+use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use uuid::Uuid;
 
 use self::barrier::Barrier;
@@ -36,7 +36,7 @@ use klamm_model::{
 use klamm_protocol::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP, MAX_TIMESTAMP};
 use klamm_record::{Batch, BatchBuilder, Codec, ProducerStamp};
 use klamm_storage::cleaner::{Cleaner, CleanerSettings};
-use klamm_storage::fs::{create_dir_durably, FaultyFs, Io};
+use klamm_storage::fs::{FaultyFs, Io, create_dir_durably};
 use klamm_storage::lease::Lease;
 use klamm_storage::log::{Log, LogConfig, Shutdown, SyncJob};
 use klamm_storage::log_marker::LogLocation;

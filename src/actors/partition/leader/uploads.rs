@@ -101,7 +101,9 @@ impl PartitionLeader {
                 .await
                 .is_ok()
             {
-                log::info!("partition {name}: retention deleted the offsets below {before}, before all of them were uploaded");
+                log::info!(
+                    "partition {name}: retention deleted the offsets below {before}, before all of them were uploaded"
+                );
             }
         });
     }

@@ -1,6 +1,6 @@
 //! ActAs: a node continues on its connection as one of its users. The connection's actor calls it, since it changes the session.
 
-use crate::{invalid, with_error, Session};
+use crate::{Session, invalid, with_error};
 use klamm_model::{ErrorCode, Principal, Refusal};
 use klamm_protocol::act_as::{Request, Response};
 use klamm_security::authentication::Identity;

@@ -1,6 +1,6 @@
 //! AlterRoles: changes the members of roles in the metadata.
 
-use crate::{change_valid, invalid, with_error, Cluster, Session};
+use crate::{Cluster, Session, change_valid, invalid, with_error};
 use klamm_engine::metadata::change::{Change, Decided, Intent};
 use klamm_model::{Refusal, RoleChange};
 use klamm_protocol::alter_roles::{Request, Response, RoleAlteration, RoleAlterationResult};

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::{change_valid, with_error, Cluster, Session};
+use crate::{Cluster, Session, change_valid, with_error};
 use klamm_engine::metadata::alter_credentials::CredentialChange;
 use klamm_engine::metadata::change::{Change, Intent};
 use klamm_model::{ErrorCode, Refusal, ScramMechanism};

@@ -1,7 +1,7 @@
 //! CreateAcls: adds ACLs to the metadata.
 
 use super::check_acls_enabled;
-use crate::{change_valid, invalid, with_error, Cluster, Session};
+use crate::{Cluster, Session, change_valid, invalid, with_error};
 use klamm_engine::metadata::change::{Change, Decided, Intent};
 use klamm_model::{Acl, Refusal};
 use klamm_protocol::create_acls::{AclCreation, AclCreationResult, Request, Response};

@@ -6,19 +6,19 @@ use std::time::Instant;
 use serde_json::json;
 
 use crate::changes::change_one;
-use crate::{invalid, with_error, Cluster, Session};
-use klamm_engine::metadata::change::Change;
+use crate::{Cluster, Session, invalid, with_error};
 use klamm_engine::metadata::MetadataImage;
+use klamm_engine::metadata::change::Change;
 use klamm_model::{
-    validate_role_name, validate_user_name, ErrorCode, Operation, Refusal, Resource, Timestamp,
+    ErrorCode, Operation, Refusal, Resource, Timestamp, validate_role_name, validate_user_name,
 };
+use klamm_protocol::Opaque;
 use klamm_protocol::create_token::{
-    Request, Response, LIFETIME_MS_DEFAULT, LIFETIME_MS_MAX, LIFETIME_MS_MIN,
+    LIFETIME_MS_DEFAULT, LIFETIME_MS_MAX, LIFETIME_MS_MIN, Request, Response,
 };
 use klamm_protocol::sasl::oauth::{TOKEN_BYTES_MAX, TOKEN_ROLES_MAX};
-use klamm_protocol::Opaque;
 use klamm_security::audit::{ChangeEvent, Class, Outcome};
-use klamm_security::authentication::{random_key, Claims};
+use klamm_security::authentication::{Claims, random_key};
 
 pub async fn answer(cluster: &Cluster, request: Request, session: &Session) -> Response {
     let own = session.caller().principal.user_name();

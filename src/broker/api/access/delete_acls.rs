@@ -1,7 +1,7 @@
 //! DeleteAcls: deletes the ACLs that filters select, and returns them.
 
 use super::check_acls_enabled;
-use crate::{change_valid, with_error, Cluster, Session};
+use crate::{Cluster, Session, change_valid, with_error};
 use klamm_engine::metadata::alter_acls::deleted;
 use klamm_engine::metadata::change::{Change, Decided, Intent};
 use klamm_model::AclFilter;

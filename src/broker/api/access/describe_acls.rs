@@ -1,7 +1,7 @@
 //! DescribeAcls: the ACLs that a filter selects, as this broker knows them.
 
 use super::check_acls_enabled;
-use crate::{with_error, Session};
+use crate::{Session, with_error};
 use klamm_model::{AclFilter, Refusal};
 use klamm_protocol::describe_acls::{DescribeAclsResource, Request, Response};
 use klamm_security::Security;

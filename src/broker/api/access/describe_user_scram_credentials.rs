@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::{with_error, Session};
+use crate::{Session, with_error};
 use klamm_engine::access::{Access, User};
 use klamm_model::{ErrorCode, Refusal};
 use klamm_protocol::describe_user_scram_credentials::{
@@ -35,7 +35,9 @@ fn result(access: &Access, (user, times): (&str, usize)) -> DescribeUserScramCre
         ),
         _ => Refusal::new(
             ErrorCode::DuplicateResource,
-            format!("Cannot describe SCRAM credentials for the same user twice in a single request: {user}"),
+            format!(
+                "Cannot describe SCRAM credentials for the same user twice in a single request: {user}"
+            ),
         ),
     };
     with_error!(refusal, DescribeUserScramCredentialsResult, user: user.to_owned())

@@ -3,15 +3,15 @@
 //! Anybody may ask about their own principal. Questions about others or about further roles need Describe on the
 //! cluster, as DescribeAcls does, and only callers with that right are shown ACLs.
 
-use crate::{invalid, with_error, Session};
+use crate::{Session, invalid, with_error};
 use klamm_engine::access::Decision;
 use klamm_model::{
-    validate_role_name, Authorization, Caller, Operation, Principal, Refusal, Resource,
-    ResourceType,
+    Authorization, Caller, Operation, Principal, Refusal, Resource, ResourceType,
+    validate_role_name,
 };
 use klamm_protocol::explain_access::{
-    Request, Response, REASON_ACL, REASON_AUTHORIZATION_OFF, REASON_NO_ACL, REASON_OPEN_RESOURCE,
-    REASON_SUPER_USER, ROLES_MAX, VERSION_OF_ROLES,
+    REASON_ACL, REASON_AUTHORIZATION_OFF, REASON_NO_ACL, REASON_OPEN_RESOURCE, REASON_SUPER_USER,
+    ROLES_MAX, Request, Response, VERSION_OF_ROLES,
 };
 use klamm_security::Security;
 

@@ -1,7 +1,7 @@
 //! ListDenials: what this broker's authorizer has denied, or would have denied.
 
 use super::check_acls_enabled;
-use crate::{with_error, Session};
+use crate::{Session, with_error};
 use klamm_protocol::list_denials::{ListedDenial, Request, Response};
 use klamm_security::Security;
 

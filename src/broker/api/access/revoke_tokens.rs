@@ -1,7 +1,7 @@
 //! RevokeTokens: replaces the key of the cluster's tokens. Each broker then closes the connections that use them.
 
 use super::create_token::set_key;
-use crate::{with_error, Cluster, Session};
+use crate::{Cluster, Session, with_error};
 use klamm_model::Refusal;
 use klamm_protocol::revoke_tokens::{Request, Response};
 

@@ -1,7 +1,7 @@
 //! DescribeGroupHistory: the lag of a group that this broker coordinates, over time.
 
 use super::Activity;
-use crate::{with_error, Session};
+use crate::{Session, with_error};
 use klamm_model::{Operation, Refusal, Resource, Timestamp};
 use klamm_protocol::describe_group_history::{Request, Response};
 

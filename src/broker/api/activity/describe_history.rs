@@ -1,6 +1,6 @@
 //! DescribeHistory: the traffic of this broker or of a topic in the last hour, and the events of that time.
 
-use crate::{with_error, ApiContext, Session};
+use crate::{ApiContext, Session, with_error};
 use klamm_model::{ErrorCode, Operation, Refusal, Resource, Timestamp};
 use klamm_protocol::describe_history::{Request, Response};
 

@@ -2,9 +2,9 @@
 
 use std::collections::VecDeque;
 
-use klamm_actors::status::{failures, Registry};
+use klamm_actors::status::{Registry, failures};
 use klamm_engine::metadata::MetadataImage;
-use klamm_model::{cut_message, plural, BrokerId, Timestamp};
+use klamm_model::{BrokerId, Timestamp, cut_message, plural};
 use klamm_protocol::describe_history::Event;
 
 const EVENTS_MAX: usize = 200;

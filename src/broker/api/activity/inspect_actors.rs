@@ -8,9 +8,9 @@ use std::time::{Duration, Instant};
 use tokio::task::spawn_blocking;
 
 use super::Activity;
-use crate::{with_error, ApiContext, Session};
+use crate::{ApiContext, Session, with_error};
 use klamm_actors::status::{ActorStatus, Kind, Registry, State};
-use klamm_model::{lock, ErrorCode, Refusal, Timestamp, Uptime};
+use klamm_model::{ErrorCode, Refusal, Timestamp, Uptime, lock};
 use klamm_protocol::inspect_actors::{ActorKind, InspectedActor, Request, Response};
 
 const LIMIT_MAX: i32 = 1000;

@@ -267,10 +267,12 @@ mod tests {
         assert_eq!((stalled.lag, stalled.behind_ms), (9900, 985_000));
         assert_eq!((stalled.produced, stalled.consumed), (10.0, 0.0));
         assert_eq!(history.lagging("g")[0].stalled_ms, 985_000);
-        assert!(history.tracked["g"]
-            .partitions
-            .values()
-            .all(|it| it.ends.len() <= ENDS_MAX));
+        assert!(
+            history.tracked["g"]
+                .partitions
+                .values()
+                .all(|it| it.ends.len() <= ENDS_MAX)
+        );
 
         add(
             &mut history,

@@ -1,7 +1,7 @@
 //! ListLags: the last sample of all groups that this broker coordinates. It asks no actor.
 
-use super::lags::GroupTotal;
 use super::Activity;
+use super::lags::GroupTotal;
 use crate::Session;
 use klamm_model::{Operation, Resource};
 use klamm_protocol::list_lags::{Request, Response, SampledGroup};

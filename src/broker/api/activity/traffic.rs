@@ -284,9 +284,11 @@ mod tests {
                 (samples.len(), samples[1].time - samples[0].time),
                 (len, step)
             );
-            assert!(samples
-                .iter()
-                .all(|it| it.records_in == 3.0 && it.cores == 0.5));
+            assert!(
+                samples
+                    .iter()
+                    .all(|it| it.records_in == 3.0 && it.cores == 0.5)
+            );
         }
         assert_eq!(history.samples(Some(topic(2)), 3600, now)[0].bytes_in, 2.0);
         assert_eq!(history.samples(Some(topic(3)), 3600, now)[0].bytes_in, 0.0);

@@ -1,7 +1,7 @@
 //! DescribeClientMetrics: all clients that report to this broker, and the values of one.
 
-use crate::activity::Activity;
 use crate::Session;
+use crate::activity::Activity;
 use klamm_protocol::describe_client_metrics::{ClientReport, Request, Response};
 
 pub async fn answer(activity: &Activity, request: Request, _: &Session) -> Response {

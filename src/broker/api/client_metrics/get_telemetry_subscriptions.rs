@@ -2,7 +2,7 @@
 
 use uuid::Uuid;
 
-use super::{subscription, CODECS, PUSH_BYTES_MAX};
+use super::{CODECS, PUSH_BYTES_MAX, subscription};
 use crate::{ApiContext, Session};
 use klamm_protocol::get_telemetry_subscriptions::{Request, Response};
 

@@ -2,12 +2,12 @@
 
 use std::time::{Duration, Instant};
 
-use super::{otlp, shown, subscription, CODECS, PUSH_BYTES_MAX};
+use super::{CODECS, PUSH_BYTES_MAX, otlp, shown, subscription};
 use crate::{ApiContext, Session};
-use klamm_model::{lock, ErrorCode, Timestamp};
+use klamm_model::{ErrorCode, Timestamp, lock};
 use klamm_protocol::describe_client_metrics::ClientReport;
 use klamm_protocol::push_telemetry::{Request, Response};
-use klamm_record::{decompress, Codec};
+use klamm_record::{Codec, decompress};
 
 /// A report is kept for three intervals, and long enough to be scraped.
 const KEPT_INTERVALS: u32 = 3;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::raft_voters::{change_voters, voter_key};
-use crate::{with_error, Cluster, Session};
+use crate::{Cluster, Session, with_error};
 use klamm_engine::metadata::change::Change;
 use klamm_protocol::add_raft_voter::{Request, Response};
 

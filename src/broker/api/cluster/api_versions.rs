@@ -1,12 +1,12 @@
 //! ApiVersions: the versions of the APIs, and the cluster's features.
 
-use super::features::{features, Feature};
+use super::features::{Feature, features};
 use crate::{Cluster, Session};
 use klamm_model::ErrorCode;
-use klamm_protocol::api_versions::{
-    FinalizedFeatureKey, Request, Response, SupportedFeatureKey, NO_NODE,
-};
 use klamm_protocol::Encoding;
+use klamm_protocol::api_versions::{
+    FinalizedFeatureKey, NO_NODE, Request, Response, SupportedFeatureKey,
+};
 
 pub async fn answer(cluster: &Cluster, request: Request, session: &Session) -> Response {
     let (name, version) = (

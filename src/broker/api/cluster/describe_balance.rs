@@ -1,6 +1,6 @@
 //! DescribeBalance: the loads of the brokers, and the moves that the active controller would make now.
 
-use crate::{with_error, Cluster, Session};
+use crate::{Cluster, Session, with_error};
 use klamm_protocol::describe_balance::{Request, Response};
 
 pub async fn answer(cluster: &Cluster, _: Request, _: &Session) -> Response {

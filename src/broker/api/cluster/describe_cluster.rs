@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::access::authorized_operations;
-use crate::{with_error, Cluster, Session};
+use crate::{Cluster, Session, with_error};
 use klamm_engine::metadata::Broker;
 use klamm_model::{ErrorCode, Refusal, Uptime};
 use klamm_protocol::describe_cluster::{DescribeClusterBroker, Request, Response};

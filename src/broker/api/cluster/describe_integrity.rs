@@ -3,7 +3,7 @@
 
 use crate::{ApiContext, Session};
 use klamm_model::{BrokerId, Operation, Resource};
-use klamm_protocol::describe_integrity::{Finding, Request, Response, LEADERLESS};
+use klamm_protocol::describe_integrity::{Finding, LEADERLESS, Request, Response};
 
 pub async fn answer(context: &ApiContext, _: Request, session: &Session) -> Response {
     let mut response = context.replicas.integrity.describe();

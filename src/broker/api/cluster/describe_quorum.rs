@@ -1,11 +1,11 @@
 //! DescribeQuorum: the voters and observers of the metadata, and their progress as known to the leader (KIP-595).
 
-use crate::{with_error, Cluster, Session};
+use crate::{Cluster, Session, with_error};
 use klamm_actors::controller::{Quorum, QuorumReplica};
 use klamm_model::{DirectoryId, ErrorCode, Refusal, Timestamp};
 use klamm_protocol::describe_quorum::{
-    DescribedPartition, DescribedTopic, Listener, Node, ReplicaState, Request, Response, TopicData,
-    METADATA_TOPIC,
+    DescribedPartition, DescribedTopic, Listener, METADATA_TOPIC, Node, ReplicaState, Request,
+    Response, TopicData,
 };
 
 /// The only partition of the metadata's log.

@@ -3,7 +3,7 @@
 
 use std::ops::RangeInclusive;
 
-use klamm_engine::metadata::{MetadataImage, METADATA_VERSION};
+use klamm_engine::metadata::{METADATA_VERSION, MetadataImage};
 use klamm_model::BrokerId;
 
 /// Kafka's `metadata.version` 4.4-IV2, whose features the cluster supports.

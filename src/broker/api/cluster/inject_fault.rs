@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::{invalid, with_error, Session};
+use crate::{Session, invalid, with_error};
 use klamm_actors::chaos::{DiskFault, Fault};
 use klamm_actors::status::Registry;
 use klamm_model::{Refusal, Timestamp};

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use tokio::time::{sleep, Instant};
+use tokio::time::{Instant, sleep};
 
 use crate::changes::change_one;
-use crate::{invalid, Cluster, Session};
+use crate::{Cluster, Session, invalid};
 use klamm_engine::metadata::change::{Change, Intent};
 use klamm_engine::metadata::voters::VoterKey;
 use klamm_model::{BrokerId, DirectoryId, ErrorCode, Refusal};
@@ -64,7 +64,7 @@ pub async fn change_voters(
                         ErrorCode::DuplicateVoter | ErrorCode::VoterNotFound
                     ) =>
             {
-                return Ok(())
+                return Ok(());
             }
             _ => match change_one(cluster, session, change.clone()).await {
                 Err(refusal) if should_retry(&refusal) => may_be_made = true,

@@ -1,7 +1,7 @@
 //! ReadmitVoter: lets a voter that has lost its disk vote again, with a new copy of the metadata.
 
 use crate::changes::change_one;
-use crate::{invalid, with_error, Cluster, Session};
+use crate::{Cluster, Session, invalid, with_error};
 use klamm_engine::metadata::change::{Change, Decided};
 use klamm_model::DirectoryId;
 use klamm_protocol::readmit_voter::{Request, Response};

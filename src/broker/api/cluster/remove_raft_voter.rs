@@ -1,7 +1,7 @@
 //! RemoveRaftVoter: makes a voter an observer.
 
-use super::raft_voters::{change_voters, voter_key, TIMEOUT_MAX};
-use crate::{with_error, Cluster, Session};
+use super::raft_voters::{TIMEOUT_MAX, change_voters, voter_key};
+use crate::{Cluster, Session, with_error};
 use klamm_engine::metadata::change::Change;
 use klamm_protocol::remove_raft_voter::{Request, Response};
 

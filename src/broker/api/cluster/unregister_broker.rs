@@ -1,7 +1,7 @@
 //! UnregisterBroker: removes a broker from the metadata after it has left the cluster for good.
 
 use crate::changes::change_one;
-use crate::{with_error, Cluster, Session};
+use crate::{Cluster, Session, with_error};
 use klamm_engine::metadata::change::Change;
 use klamm_protocol::unregister_broker::{Request, Response};
 

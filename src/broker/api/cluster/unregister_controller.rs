@@ -1,6 +1,6 @@
 //! UnregisterController. Kafka remembers a former voter until this request. Klamm forgets it with RemoveRaftVoter.
 
-use crate::{invalid, with_error, Cluster, Session};
+use crate::{Cluster, Session, invalid, with_error};
 use klamm_model::{ErrorCode, Refusal};
 use klamm_protocol::unregister_controller::{Request, Response};
 
@@ -10,7 +10,13 @@ pub async fn answer(cluster: &Cluster, request: Request, _: &Session) -> Respons
         voters.contains_key(&id)
     });
     let refusal = match may_vote {
-true => invalid(format!("Node {id} has no registration as a controller. To remove a voter, use RemoveRaftVoter.")),
-false => Refusal::new(ErrorCode::ControllerIdNotRegistered, format!("Controller ID {id} is not currently registered.")) };
+        true => invalid(format!(
+            "Node {id} has no registration as a controller. To remove a voter, use RemoveRaftVoter."
+        )),
+        false => Refusal::new(
+            ErrorCode::ControllerIdNotRegistered,
+            format!("Controller ID {id} is not currently registered."),
+        ),
+    };
     with_error!(refusal, Response)
 }

@@ -2,12 +2,12 @@
 
 use std::cmp::Ordering;
 
-use super::features::{features, Feature};
-use crate::{with_error, Cluster, Session};
+use super::features::{Feature, features};
+use crate::{Cluster, Session, with_error};
 use klamm_model::{BrokerId, ErrorCode, Refusal};
 use klamm_protocol::update_features::{
-    FeatureUpdateKey, Request, Response, UpdatableFeatureResult, SAFE_DOWNGRADE, UNSAFE_DOWNGRADE,
-    UPGRADE,
+    FeatureUpdateKey, Request, Response, SAFE_DOWNGRADE, UNSAFE_DOWNGRADE, UPGRADE,
+    UpdatableFeatureResult,
 };
 
 pub async fn answer(cluster: &Cluster, request: Request, _: &Session) -> Response {

@@ -1,6 +1,6 @@
 //! VerifyLog: reads a part of a partition from the disks of all its replicas, and compares them.
 
-use crate::{with_error, Replicas, Session};
+use crate::{Replicas, Session, with_error};
 use klamm_protocol::verify_log::{Request, Response};
 
 pub async fn answer(replicas: &Replicas, request: Request, _: &Session) -> Response {

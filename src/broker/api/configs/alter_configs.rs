@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use super::config_resources::{change, check_configs, Configs, ResourceChange};
-use crate::{invalid, with_error, Cluster, Session};
+use super::config_resources::{Configs, ResourceChange, change, check_configs};
+use crate::{Cluster, Session, invalid, with_error};
 use klamm_engine::metadata::alter_configs::{ConfigChange, NewTopicConfigs};
 use klamm_engine::metadata::broker_configs::NewBrokerConfigs;
 use klamm_engine::metadata::change::{Change, Decided, Intent};

@@ -3,11 +3,11 @@
 use std::collections::HashSet;
 
 use super::loggers;
-use crate::{change_valid, invalid, Cluster, Session};
+use crate::{Cluster, Session, change_valid, invalid};
 use klamm_engine::metadata::alter_configs::ConfigChange;
 use klamm_engine::metadata::change::{Change, Decided, Intent};
-use klamm_engine::metadata::client_metrics::{SubscriptionChanges, SUBSCRIPTION_KEYS};
-use klamm_engine::metadata::group_configs::{GroupConfigChanges, GROUP_CONFIG_KEYS};
+use klamm_engine::metadata::client_metrics::{SUBSCRIPTION_KEYS, SubscriptionChanges};
+use klamm_engine::metadata::group_configs::{GROUP_CONFIG_KEYS, GroupConfigChanges};
 use klamm_model::queue::DEAD_LETTER_TOPIC_CONFIG;
 use klamm_model::{BrokerId, ErrorCode, Operation, Refusal, Resource};
 use klamm_protocol::describe_configs::{RESOURCE_BROKER, RESOURCE_TOPIC};

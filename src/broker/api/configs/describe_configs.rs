@@ -3,16 +3,16 @@
 
 use std::collections::HashSet;
 
-use super::config_resources::{require, ALL_BROKERS};
+use super::config_resources::{ALL_BROKERS, require};
 use super::described_config::{describe_entry, describe_static};
 use super::loggers;
-use crate::{invalid, with_error, Replicas, Session};
+use crate::{Replicas, Session, invalid, with_error};
 use klamm_engine::metadata::broker_configs::StaticConfig;
 use klamm_engine::metadata::{ConfigKind, TopicConfig};
 use klamm_model::{ErrorCode, Operation, Refusal, TopicName};
 use klamm_protocol::describe_configs::{
-    DescribeConfigsResource, DescribeConfigsResourceResult, DescribeConfigsResult, Request,
-    Response, RESOURCE_BROKER, RESOURCE_TOPIC,
+    DescribeConfigsResource, DescribeConfigsResourceResult, DescribeConfigsResult, RESOURCE_BROKER,
+    RESOURCE_TOPIC, Request, Response,
 };
 use klamm_protocol::list_config_resources::{
     RESOURCE_BROKER_LOGGER, RESOURCE_CLIENT_METRICS, RESOURCE_GROUP,

@@ -1,7 +1,7 @@
 //! IncrementalAlterConfigs: changes some configs of a topic, broker or group, or log levels (KIP-339).
 
-use super::config_resources::{change, check_configs, Configs, ResourceChange};
-use crate::{invalid, with_error, Cluster, Session};
+use super::config_resources::{Configs, ResourceChange, change, check_configs};
+use crate::{Cluster, Session, invalid, with_error};
 use klamm_engine::metadata::alter_configs::{ConfigChange, TopicConfigChanges};
 use klamm_engine::metadata::broker_configs::BrokerConfigChanges;
 use klamm_engine::metadata::change::{Change, Decided, Intent};

@@ -5,8 +5,8 @@ use klamm_engine::metadata::MetadataImage;
 use klamm_model::ErrorCode;
 use klamm_protocol::describe_configs::{RESOURCE_BROKER, RESOURCE_TOPIC};
 use klamm_protocol::list_config_resources::{
-    ConfigResource, Request, Response, RESOURCE_BROKER_LOGGER, RESOURCE_CLIENT_METRICS,
-    RESOURCE_GROUP,
+    ConfigResource, RESOURCE_BROKER_LOGGER, RESOURCE_CLIENT_METRICS, RESOURCE_GROUP, Request,
+    Response,
 };
 
 /// The types in Kafka's order.

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use log::LevelFilter;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
-use crate::{invalid, Session};
+use crate::{Session, invalid};
 use klamm_config::log_levels::{self, ROOT};
 use klamm_engine::metadata::alter_configs::ConfigChange;
 use klamm_engine::metadata::change::Intent;
@@ -100,9 +100,13 @@ fn new_level((logger, change): &(String, ConfigChange)) -> Result<NewLevel<'_>, 
     match change {
         // As for the configs of topics, what isn't set can be deleted.
         ConfigChange::Delete if logger.len() <= NAME_BYTES_MAX => Ok((logger, None)),
-        _ if !is_known || logger.len() > NAME_BYTES_MAX => refuse(format!("Logger {logger} does not exist!")),
+        _ if !is_known || logger.len() > NAME_BYTES_MAX => {
+            refuse(format!("Logger {logger} does not exist!"))
+        }
         // Klamm has no level above errors.
-        ConfigChange::Set(level) if level.eq_ignore_ascii_case("fatal") => Ok((logger, Some(LevelFilter::Error))),
+        ConfigChange::Set(level) if level.eq_ignore_ascii_case("fatal") => {
+            Ok((logger, Some(LevelFilter::Error)))
+        }
         ConfigChange::Set(level) => match level.trim().parse() {
             Ok(level) => Ok((logger, Some(level))),
             Err(_) => refuse(format!(

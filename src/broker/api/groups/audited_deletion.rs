@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 use crate::{Coordinators, Session};
 use klamm_engine::group::{self, Answer, FetchAnswer, FetchRequest, Stability};
 use klamm_model::{ErrorCode, Offset};
-use klamm_security::audit::{text, ChangeEvent, PendingChanges, ITEMS_MAX};
+use klamm_security::audit::{ChangeEvent, ITEMS_MAX, PendingChanges, text};
 
 /// A topic's name and a partition's number.
 type Partition = (Arc<str>, i32);

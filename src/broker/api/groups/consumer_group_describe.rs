@@ -9,8 +9,8 @@ use klamm_engine::group::{self, Answer, DescribedConsumer, DescribedConsumerGrou
 use klamm_engine::metadata::MetadataImage;
 use klamm_model::{ErrorCode, Operation, Refusal, Resource};
 use klamm_protocol::consumer_group_describe::{
-    Assignment, DescribedGroup, Member, Request, Response, TopicPartitions, CLASSIC_MEMBER,
-    CONSUMER_MEMBER,
+    Assignment, CLASSIC_MEMBER, CONSUMER_MEMBER, DescribedGroup, Member, Request, Response,
+    TopicPartitions,
 };
 
 pub async fn answer(coordinators: &Coordinators, request: Request, session: &Session) -> Response {

@@ -2,9 +2,9 @@
 
 use uuid::Uuid;
 
-use crate::{with_error, Coordinators, Session};
+use crate::{Coordinators, Session, with_error};
 use klamm_engine::group::{
-    self, Answer, ConsumerHeartbeatAnswer, ConsumerHeartbeatRequest, Partitions, JOIN_EPOCH,
+    self, Answer, ConsumerHeartbeatAnswer, ConsumerHeartbeatRequest, JOIN_EPOCH, Partitions,
 };
 use klamm_model::{ErrorCode, Operation, Refusal, Resource};
 use klamm_protocol::consumer_group_heartbeat::{Assignment, Request, Response, TopicPartitions};

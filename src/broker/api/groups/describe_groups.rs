@@ -4,8 +4,8 @@ use crate::access::authorized_operations;
 use crate::{Coordinators, Session};
 use klamm_engine::group::{self, Answer, GroupState};
 use klamm_model::{ErrorCode, Operation, Refusal, Resource};
-use klamm_protocol::describe_groups::{DescribedGroup, DescribedGroupMember, Request, Response};
 use klamm_protocol::Opaque;
+use klamm_protocol::describe_groups::{DescribedGroup, DescribedGroupMember, Request, Response};
 
 pub async fn answer(coordinators: &Coordinators, request: Request, session: &Session) -> Response {
     let mut groups = Vec::with_capacity(request.groups.len());

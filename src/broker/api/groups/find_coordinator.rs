@@ -5,13 +5,13 @@
 
 use std::collections::BTreeSet;
 
-use crate::{invalid, with_error, ApiContext, Session};
+use crate::{ApiContext, Session, invalid, with_error};
 use klamm_engine::coordinator::Location;
 use klamm_model::{
-    BrokerId, ErrorCode, Operation, Refusal, Resource, OFFSETS_TOPIC, TRANSACTIONS_TOPIC,
+    BrokerId, ErrorCode, OFFSETS_TOPIC, Operation, Refusal, Resource, TRANSACTIONS_TOPIC,
 };
 use klamm_protocol::find_coordinator::{
-    Coordinator, Request, Response, KEY_GROUP, KEY_SHARE, KEY_TRANSACTION,
+    Coordinator, KEY_GROUP, KEY_SHARE, KEY_TRANSACTION, Request, Response,
 };
 
 pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {

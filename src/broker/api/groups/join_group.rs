@@ -5,8 +5,8 @@ use uuid::Uuid;
 use crate::{Coordinators, Session};
 use klamm_engine::group::{self, Answer, JoinAnswer, JoinRequest, NewMembers, SkipAssignment};
 use klamm_model::{ErrorCode, Operation, Resource};
-use klamm_protocol::join_group::{JoinGroupResponseMember, Request, Response};
 use klamm_protocol::Opaque;
+use klamm_protocol::join_group::{JoinGroupResponseMember, Request, Response};
 
 pub async fn answer(coordinators: &Coordinators, request: Request, session: &Session) -> Response {
     if let Err(refusal) = session.require(Operation::Read, Resource::group(&request.group_id)) {

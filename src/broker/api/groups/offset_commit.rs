@@ -5,8 +5,8 @@ use crate::{Coordinators, Session};
 use klamm_engine::group::{self, Answer, CommitAnswer, CommitRequest, NewOffset};
 use klamm_model::{ErrorCode, Operation, Resource, TopicId, TopicName};
 use klamm_protocol::offset_commit::{
-    OffsetCommitRequestTopic, OffsetCommitResponsePartition, OffsetCommitResponseTopic, Request,
-    Response, NO_RETENTION_TIME,
+    NO_RETENTION_TIME, OffsetCommitRequestTopic, OffsetCommitResponsePartition,
+    OffsetCommitResponseTopic, Request, Response,
 };
 
 pub async fn answer(coordinators: &Coordinators, request: Request, session: &Session) -> Response {

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::invalid;
+use klamm_engine::group::Partitions;
 use klamm_engine::group::streams::{
     Copartitioning, Endpoint, InternalTopic, Role, Subtopology, TaskOffsets, Topology,
 };
-use klamm_engine::group::Partitions;
 use klamm_model::{ErrorCode, Refusal};
 use klamm_protocol::streams_group_heartbeat::{self as wire, KeyValue, TaskIds, TaskOffset};
 
@@ -75,7 +75,7 @@ pub fn read_tasks(request: &wire::Request) -> Result<Option<Partitions>, Refusal
         _ => {
             return Err(invalid(
                 "If one task-type is non-null, all must be non-null.",
-            ))
+            ));
         }
     };
     let mut tasks = Partitions::default();

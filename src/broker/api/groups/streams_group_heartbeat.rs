@@ -6,7 +6,7 @@ use super::streams_fields::{
 };
 use crate::changes::change_one;
 use crate::topics::create_topics::{create_implicitly, require_create};
-use crate::{with_error, ApiContext, Cluster, Session};
+use crate::{ApiContext, Cluster, Session, with_error};
 use klamm_engine::group::streams::{
     InternalTopic, Role, ServedPartitions, StatusCode, StreamsHeartbeatAnswer,
     StreamsHeartbeatRequest, Topology,

@@ -3,8 +3,8 @@
 use crate::{Coordinators, Session};
 use klamm_engine::group::{self, Answer, SyncRequest};
 use klamm_model::{ErrorCode, Operation, Resource};
-use klamm_protocol::sync_group::{Request, Response};
 use klamm_protocol::Opaque;
+use klamm_protocol::sync_group::{Request, Response};
 
 pub async fn answer(coordinators: &Coordinators, request: Request, session: &Session) -> Response {
     if let Err(refusal) = session.require(Operation::Read, Resource::group(&request.group_id)) {
@@ -37,7 +37,7 @@ fn response(requested: Result<Answer, ErrorCode>) -> Response {
                 protocol_name: answer.protocol.map(|name| name.to_string()),
                 assignment: Opaque(answer.assignment),
                 ..Default::default()
-            }
+            };
         }
         // The coordinator is starting or stopping, so the member must join again. Kafka's Java consumer only does so
         // after REBALANCE_IN_PROGRESS, and fails after the other code.

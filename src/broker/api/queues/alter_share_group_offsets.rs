@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 use super::state::{change_while_empty, enable_share_groups};
-use crate::{invalid, with_error, ApiContext, Session};
+use crate::{ApiContext, Session, invalid, with_error};
 use klamm_engine::share;
 use klamm_model::{ErrorCode, Offset, Operation, PartitionId, Refusal, Resource, TopicId};
 use klamm_protocol::alter_share_group_offsets::*;
-use klamm_security::audit::{text, ChangeEvent, ITEMS_MAX};
+use klamm_security::audit::{ChangeEvent, ITEMS_MAX, text};
 
 pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
     let response = alter(context, request, session).await;

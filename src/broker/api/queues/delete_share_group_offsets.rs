@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 use super::delete_state;
-use crate::{with_error, Coordinators, Session};
+use crate::{Coordinators, Session, with_error};
 use klamm_model::{ErrorCode, Operation, Refusal, Resource};
 use klamm_protocol::delete_share_group_offsets::*;
-use klamm_security::audit::{text, ChangeEvent, ITEMS_MAX};
+use klamm_security::audit::{ChangeEvent, ITEMS_MAX, text};
 
 pub async fn answer(coordinators: &Coordinators, request: Request, session: &Session) -> Response {
     let response = delete(coordinators, request, session).await;

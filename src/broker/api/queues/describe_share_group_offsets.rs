@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use crate::{invalid, with_error, Coordinators, Session};
+use crate::{Coordinators, Session, invalid, with_error};
 use klamm_actors::share::Progress;
 use klamm_model::{Operation, PartitionId, Refusal, Resource, TopicId};
 use klamm_protocol::describe_share_group_offsets::*;

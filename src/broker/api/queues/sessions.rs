@@ -6,11 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 
-use crate::{invalid, Coordinators, Session};
+use crate::{Coordinators, Session, invalid};
 use klamm_actors::share::{Familiarity, Shares};
 use klamm_engine::share::Holder;
 use klamm_engine::transaction::ConnectionId;
-use klamm_model::{lock, ErrorCode, Operation, PartitionId, Principal, Refusal, Resource};
+use klamm_model::{ErrorCode, Operation, PartitionId, Principal, Refusal, Resource, lock};
 use klamm_protocol::share_fetch::{CLOSE_EPOCH, OPEN_EPOCH};
 
 const SESSIONS_MAX: usize = 10_000;

@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 
 use super::sessions::Member;
 use crate::records::current_leaders::CurrentLeaders;
-use crate::{invalid, with_error, Coordinators, Session};
+use crate::{Coordinators, Session, invalid, with_error};
 use klamm_engine::share::{Acknowledgements, Holder};
 use klamm_model::queue::AcknowledgeType;
 use klamm_model::{ErrorCode, Offset, Operation, PartitionId, Refusal, TopicId};
@@ -125,7 +125,7 @@ fn parse(batches: &[&AcknowledgementBatch]) -> Result<Acknowledgements, Refusal>
             _ => {
                 return Err(invalid(
                     "acknowledgements need one type for all offsets, or one for each",
-                ))
+                ));
             }
         };
         next = first;

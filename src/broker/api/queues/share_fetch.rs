@@ -11,12 +11,12 @@ use super::share_acknowledge::{by_topic, check, leader_after, require_topic, sen
 use crate::errors::code_and_message;
 use crate::records::current_leaders::CurrentLeaders;
 use crate::response_memory::{Pool, ResponseHold, UNLEASED_BYTES};
-use crate::{invalid, wait_time, with_error, Answer, Coordinators, Session};
+use crate::{Answer, Coordinators, Session, invalid, wait_time, with_error};
 use klamm_actors::share::{Delivered, Demand, Familiarity};
 use klamm_engine::share::{Holder, Wanted};
 use klamm_model::{BrokerId, ErrorCode, PartitionId, Refusal};
-use klamm_protocol::share_fetch::*;
 use klamm_protocol::Records;
+use klamm_protocol::share_fetch::*;
 
 /// The records of a response stay in memory until they are sent.
 const RECORD_BYTES_MAX: usize = 4 << 20;

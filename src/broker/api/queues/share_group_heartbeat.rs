@@ -6,9 +6,9 @@ use tokio::time::timeout;
 
 use super::state::enable_share_groups;
 use crate::groups::consumer_group_heartbeat::by_topic;
-use crate::{invalid, with_error, ApiContext, Session};
+use crate::{ApiContext, Session, invalid, with_error};
 use klamm_engine::group::{
-    self, Answer, ConsumerHeartbeatRequest, Partitions, JOIN_EPOCH, LEAVE_EPOCH,
+    self, Answer, ConsumerHeartbeatRequest, JOIN_EPOCH, LEAVE_EPOCH, Partitions,
 };
 use klamm_engine::share;
 use klamm_model::{ErrorCode, Operation, Refusal, Resource};

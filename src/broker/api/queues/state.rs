@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use crate::{invalid, ApiContext, Coordinators};
+use crate::{ApiContext, Coordinators, invalid};
 use klamm_engine::group;
 use klamm_engine::metadata::VERSION_OF_QUEUES;
 use klamm_engine::share::{Answer, Mark, Operation};
-use klamm_model::{ErrorCode, Refusal, TopicId, SHARE_STATE_TOPIC};
+use klamm_model::{ErrorCode, Refusal, SHARE_STATE_TOPIC, TopicId};
 
 /// Creates `__share_group_state`, by which all nodes agree that there may be share groups.
 pub async fn enable_share_groups(context: &ApiContext) -> Result<(), Refusal> {

@@ -3,7 +3,7 @@
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashSet};
 
-use crate::{change_valid, invalid, with_error, Cluster, Session};
+use crate::{Cluster, Session, change_valid, invalid, with_error};
 use klamm_engine::metadata::alter_quotas::QuotaChange;
 use klamm_engine::metadata::change::{Change, Intent};
 use klamm_model::{QuotaEntity, QuotaKind, Refusal};

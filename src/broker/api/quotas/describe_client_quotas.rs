@@ -1,7 +1,7 @@
 //! DescribeClientQuotas: lists the quotas of the entities that a filter selects.
 
 use super::quota_entities::EntityFilter;
-use crate::{with_error, Cluster, Session};
+use crate::{Cluster, Session, with_error};
 use klamm_engine::quota::EntityQuotas;
 use klamm_model::quota_value;
 use klamm_protocol::describe_client_quotas::{EntityData, EntryData, Request, Response, ValueData};

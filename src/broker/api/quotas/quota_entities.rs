@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use crate::invalid;
 use klamm_model::{ErrorCode, QuotaEntity, Refusal};
 use klamm_protocol::describe_client_quotas::{
-    ComponentData, Request, MATCH_DEFAULT, MATCH_EXACT, MATCH_SPECIFIED,
+    ComponentData, MATCH_DEFAULT, MATCH_EXACT, MATCH_SPECIFIED, Request,
 };
 
 /// What a filter asks of one type of entity.
@@ -51,7 +51,7 @@ impl<N: PartialEq> Condition<N> {
             (MATCH_SPECIFIED, None) => Condition::Present,
             (MATCH_EXACT, None) => return Err(invalid("An exact match needs a name.")),
             (MATCH_DEFAULT | MATCH_SPECIFIED, Some(_)) => {
-                return Err(invalid("Only an exact match has a name."))
+                return Err(invalid("Only an exact match has a name."));
             }
             (other, _) => return Err(invalid(format!("Unknown match type {other}"))),
         };

@@ -4,7 +4,7 @@
 use serde_json::json;
 use tokio::time::Instant;
 
-use crate::{wait_time, Replicas, Session};
+use crate::{Replicas, Session, wait_time};
 use klamm_actors::partition::PartitionHandle;
 use klamm_engine::metadata::CleanupPolicy;
 use klamm_model::{ErrorCode, Offset, Operation, Refusal, Resource};
@@ -12,7 +12,7 @@ use klamm_protocol::delete_records::{
     DeleteRecordsPartition, DeleteRecordsPartitionResult, DeleteRecordsTopicResult, Request,
     Response,
 };
-use klamm_security::audit::{text, ChangeEvent, Outcome};
+use klamm_security::audit::{ChangeEvent, Outcome, text};
 
 pub async fn answer(replicas: &Replicas, request: Request, session: &Session) -> Response {
     let deadline = Instant::now() + wait_time(request.timeout_ms);

@@ -1,6 +1,6 @@
 //! DescribeProducers: the producers that this broker's replicas remember (KIP-664).
 
-use crate::{invalid, with_error, Replicas, SeenPartitions, Session};
+use crate::{Replicas, SeenPartitions, Session, invalid, with_error};
 use klamm_actors::partition::ActiveProducer;
 use klamm_model::{Offset, Operation, Refusal, Resource};
 use klamm_protocol::describe_producers::{

@@ -16,10 +16,10 @@ use std::sync::Arc;
 
 use super::current_leaders::CurrentLeaders;
 use crate::response_memory::{Pool, ResponseHold, UNLEASED_BYTES};
-use crate::{wait_time, Replicas, Session};
+use crate::{Replicas, Session, wait_time};
 use klamm_actors::partition::{Delivery, FirstBatch};
 use klamm_engine::fetch_session::{
-    FetchKey, PartitionFetch, PartitionResult, SessionRequest, NO_SESSION,
+    FetchKey, NO_SESSION, PartitionFetch, PartitionResult, SessionRequest,
 };
 use klamm_model::{BrokerId, ErrorCode, Isolation, Offset, TopicId, TopicName};
 use klamm_protocol::fetch::{

@@ -2,8 +2,8 @@
 //! together is limited.
 
 use std::cell::{Cell, RefCell};
-use std::sync::atomic::{AtomicI32, AtomicUsize, Ordering::Relaxed};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicI32, AtomicUsize, Ordering::Relaxed};
 
 use crate::Replicas;
 use klamm_engine::fetch_session::{FetchPlan, FetchSession, SessionRequest};

@@ -4,14 +4,14 @@ use futures_util::future::join_all;
 use tokio::time::Instant;
 
 use super::fetch::isolation_of;
-use crate::{wait_time, Replicas, SeenPartitions, Session};
+use crate::{Replicas, SeenPartitions, Session, wait_time};
 use klamm_actors::partition::{FindOffset, PartitionHandle, TimestampedOffset};
 use klamm_model::{
     ErrorCode, Isolation, LeaderEpoch, Offset, Operation, Refusal, Resource, Timestamp,
 };
 use klamm_protocol::list_offsets::{
-    ListOffsetsPartition, ListOffsetsPartitionResponse, ListOffsetsTopic, ListOffsetsTopicResponse,
-    Request, Response, EARLIEST_TIMESTAMP,
+    EARLIEST_TIMESTAMP, ListOffsetsPartition, ListOffsetsPartitionResponse, ListOffsetsTopic,
+    ListOffsetsTopicResponse, Request, Response,
 };
 
 /// For searches in the bucket, if the request has no timeout.

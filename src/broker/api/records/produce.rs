@@ -18,14 +18,14 @@ use std::time::Instant;
 
 use super::current_leaders::CurrentLeaders;
 use crate::activity::RequestTrace;
-use crate::{wait_time, ApiContext, Session};
+use crate::{ApiContext, Session, wait_time};
 use klamm_actors::partition::{
     AppendKey, AppendRefusal, AppendReplies, AppendResult, AppendTicket, Directory, LocalTopic,
     PartitionHandle,
 };
 use klamm_engine::metadata::internal_topics::is_coordinator_topic;
 use klamm_engine::replica::Acks;
-use klamm_model::{cut_message, ErrorCode, Offset, Refusal, Timestamp, TopicId, TopicName, Uptime};
+use klamm_model::{ErrorCode, Offset, Refusal, Timestamp, TopicId, TopicName, Uptime, cut_message};
 use klamm_protocol::describe_traces::Trace;
 use klamm_protocol::produce::{
     BatchIndexAndErrorMessage, PartitionProduceData, PartitionProduceResponse, Request, Response,
@@ -38,8 +38,8 @@ pub use schemas::{InvalidRecords, SchemaValidator};
 
 pub(crate) use unconfirmed::UnconfirmedBatches;
 
-use appends::{report_refusal, Item};
-use rules::{refusal, BatchRules, Stage};
+use appends::{Item, report_refusal};
+use rules::{BatchRules, Stage, refusal};
 use unconfirmed::Sequenced;
 
 /// First version with TRANSACTION_ABORTABLE.

@@ -2,10 +2,10 @@
 
 use serde_json::json;
 
-use crate::{with_error, Replicas, Session};
+use crate::{Replicas, Session, with_error};
 use klamm_model::ErrorCode;
 use klamm_protocol::restore::{Request, Response};
-use klamm_security::audit::{text, ChangeEvent};
+use klamm_security::audit::{ChangeEvent, text};
 
 pub async fn answer(replicas: &Replicas, request: Request, session: &Session) -> Response {
     let audited = session.guard.begin_changes(|| {

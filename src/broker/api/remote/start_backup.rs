@@ -1,6 +1,6 @@
 //! StartBackup: uploads what is waiting for the upload interval.
 
-use crate::{with_error, Replicas, Session};
+use crate::{Replicas, Session, with_error};
 use klamm_protocol::start_backup::{Request, Response};
 
 pub async fn answer(replicas: &Replicas, _: Request, _: &Session) -> Response {

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use super::partition_name::{by_topic, check_count, PartitionName, PARTITIONS_AT_ONCE_MAX};
-use crate::{change_valid, with_error, Cluster, Session};
+use super::partition_name::{PARTITIONS_AT_ONCE_MAX, PartitionName, by_topic, check_count};
+use crate::{Cluster, Session, change_valid, with_error};
 use klamm_engine::metadata::change::{Change, Intent};
 use klamm_engine::metadata::reassign::{Reassignment, ReplicationFactor};
 use klamm_model::{BrokerId, ErrorCode, Refusal};

@@ -3,15 +3,15 @@
 use std::sync::Arc;
 
 use super::partition_name::{
-    by_topic, check_count, PartitionName, PARTITIONS_AT_ONCE_MAX, PARTITIONS_MAX,
+    PARTITIONS_AT_ONCE_MAX, PARTITIONS_MAX, PartitionName, by_topic, check_count,
 };
-use crate::{change_valid, invalid, with_error, Cluster, Session};
+use crate::{Cluster, Session, change_valid, invalid, with_error};
 use klamm_engine::metadata::change::{Change, Decided, Intent};
-use klamm_engine::metadata::elect_leaders::{needing_election, ElectionType};
+use klamm_engine::metadata::elect_leaders::{ElectionType, needing_election};
 use klamm_model::{ErrorCode, Refusal};
 use klamm_protocol::elect_leaders::{
-    PartitionResult, ReplicaElectionResult, Request, Response, TopicPartitions, ELECTION_PREFERRED,
-    ELECTION_UNCLEAN,
+    ELECTION_PREFERRED, ELECTION_UNCLEAN, PartitionResult, ReplicaElectionResult, Request,
+    Response, TopicPartitions,
 };
 
 pub async fn answer(cluster: &Cluster, request: Request, session: &Session) -> Response {

@@ -10,7 +10,7 @@ use std::sync::LazyLock;
 use std::{io, iter, mem};
 
 use bytes::Bytes;
-use prometheus::{register_int_counter, IntCounter};
+use prometheus::{IntCounter, register_int_counter};
 
 use klamm_actors::partition::{ReadSource, VerifiedBatches, VerifiedRange};
 use klamm_record::checksum::crc32c;
@@ -21,7 +21,7 @@ const CHUNK_BYTES: usize = VerifiedBatches::CHUNK_BYTES;
 static EVICTED_BYTES: LazyLock<Option<IntCounter>> = LazyLock::new(|| {
     register(
         "klamm_response_evicted_bytes_total",
-        "Records that were dropped from memory before a slow client had taken them, to be read from the log again"
+        "Records that were dropped from memory before a slow client had taken them, to be read from the log again",
     )
 });
 

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use tokio::sync::OwnedSemaphorePermit;
 
 use crate::Cluster;
-use klamm_protocol::{metadata, Request};
+use klamm_protocol::{Request, metadata};
 
 pub use eviction::{EvictedRecords, RecordSource, RecordSources};
 pub use placeholders::Placeholders;

@@ -7,8 +7,8 @@ use crate::{Cluster, Session};
 use klamm_engine::metadata::alter_configs::{ConfigChange, TopicConfigChanges};
 use klamm_engine::metadata::change::Change;
 use klamm_engine::metadata::delete_topics::TopicRef;
-use klamm_engine::metadata::{internal_topics, Topic};
-use klamm_model::{ErrorCode, Operation, Refusal, Resource, AUDIT_TOPIC};
+use klamm_engine::metadata::{Topic, internal_topics};
+use klamm_model::{AUDIT_TOPIC, ErrorCode, Operation, Refusal, Resource};
 
 const RETENTION_MS: &str = "retention.ms";
 /// The only configs that requests may change. Tools set them while they move replicas.

@@ -2,10 +2,10 @@
 //! id depends on their number, and the schema registry reads only the first one.
 
 use super::create_topics::await_leaders;
-use crate::{change_partitions, with_error, ApiContext, Session};
+use crate::{ApiContext, Session, change_partitions, with_error};
+use klamm_engine::metadata::MetadataImage;
 use klamm_engine::metadata::change::Intent;
 use klamm_engine::metadata::create_partitions::NewPartitions;
-use klamm_engine::metadata::MetadataImage;
 use klamm_model::{ErrorCode, Operation, Refusal, Resource};
 use klamm_protocol::create_partitions::{
     CreatePartitionsTopic, CreatePartitionsTopicResult, Request, Response,

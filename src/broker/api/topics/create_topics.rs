@@ -1,7 +1,7 @@
 //! CreateTopics. The response is sent when the partitions accept records, or after the timeout.
 
 use crate::configs::described_config::describe_entry;
-use crate::{change_partitions, invalid, wait_time, with_error, ApiContext, Session};
+use crate::{ApiContext, Session, change_partitions, invalid, wait_time, with_error};
 use klamm_engine::metadata::change::{Change, Decided, Intent};
 use klamm_engine::metadata::create_topics::NewTopic;
 use klamm_engine::metadata::{MetadataCommand, TopicConfig};

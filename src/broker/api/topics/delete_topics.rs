@@ -5,7 +5,7 @@
 
 use std::collections::HashMap;
 
-use crate::{change_partitions, with_error, Cluster, Session};
+use crate::{Cluster, Session, change_partitions, with_error};
 use klamm_engine::metadata::change::{Decided, Intent};
 use klamm_engine::metadata::delete_topics::TopicRef;
 use klamm_engine::metadata::internal_topics::InternalTopic;

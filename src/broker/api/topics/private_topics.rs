@@ -3,8 +3,8 @@
 //! The configs of connectors contain passwords, and a forged one would run with the rights of any user.
 
 use crate::{Cluster, Session};
-use klamm_engine::metadata::internal_topics::{is_private_name, InternalTopic};
 use klamm_engine::metadata::Topic;
+use klamm_engine::metadata::internal_topics::{InternalTopic, is_private_name};
 use klamm_model::{ErrorCode, Operation, Refusal, Resource};
 
 /// Whether brokers have created this topic for themselves alone.

@@ -3,7 +3,7 @@
 use super::add_partitions_to_txn::{add, find};
 use crate::{ApiContext, Session};
 use klamm_model::{
-    ErrorCode, Operation, ProducerIdentity, Refusal, Resource, TopicPartition, OFFSETS_TOPIC,
+    ErrorCode, OFFSETS_TOPIC, Operation, ProducerIdentity, Refusal, Resource, TopicPartition,
 };
 use klamm_protocol::add_offsets_to_txn::{Request, Response};
 

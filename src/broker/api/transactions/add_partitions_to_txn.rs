@@ -1,14 +1,14 @@
 //! AddPartitionsToTxn. The response is sent when the coordinator has committed the partitions. As in Kafka, one that
 //! doesn't exist, or that the caller may not write, fails the whole request.
 
-use super::transaction_errors::{code_for_client, FENCED_VERSION};
+use super::transaction_errors::{FENCED_VERSION, code_for_client};
 use crate::topics::audit_topic::is_audit_topic;
 use crate::{Cluster, Coordinators, Session};
 use klamm_engine::metadata::internal_topics::is_coordinator_topic;
-use klamm_engine::metadata::{mirror_source, MetadataImage};
+use klamm_engine::metadata::{MetadataImage, mirror_source};
 use klamm_engine::transaction::{self, AddPartitions};
 use klamm_model::{
-    ErrorCode, Operation, ProducerIdentity, Resource, TopicPartition, TRANSACTIONS_TOPIC,
+    ErrorCode, Operation, ProducerIdentity, Resource, TRANSACTIONS_TOPIC, TopicPartition,
 };
 use klamm_protocol::add_partitions_to_txn::{
     AddPartitionsToTxnPartitionResult, AddPartitionsToTxnTopic, AddPartitionsToTxnTopicResult,

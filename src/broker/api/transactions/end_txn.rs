@@ -1,12 +1,12 @@
 //! EndTxn. The response is sent when the coordinator has committed the outcome. The markers follow.
 
 use super::producer_ids;
-use super::transaction_errors::{code_for_client, FENCED_VERSION};
+use super::transaction_errors::{FENCED_VERSION, code_for_client};
 use crate::{Coordinators, Session};
-use klamm_engine::transaction::{self, Answer, End, EPOCH_MAX};
+use klamm_engine::transaction::{self, Answer, EPOCH_MAX, End};
 use klamm_model::{ErrorCode, Operation, Outcome, ProducerIdentity, Refusal, Resource};
-use klamm_protocol::end_txn::{Request, Response};
 use klamm_protocol::Encoding;
+use klamm_protocol::end_txn::{Request, Response};
 
 /// First version that returns a new epoch (KIP-890).
 const NEW_EPOCH_VERSION: i16 = 5;

@@ -8,11 +8,11 @@ use klamm_engine::coordinator::Transaction;
 use klamm_engine::group::{self, Answer, CommitRequest, NewOffset};
 use klamm_engine::metadata::MetadataImage;
 use klamm_model::{ErrorCode, Operation, ProducerIdentity, Refusal, Resource, TopicName};
+use klamm_protocol::Encoding;
 use klamm_protocol::txn_offset_commit::{
     Request, Response, TxnOffsetCommitRequestTopic, TxnOffsetCommitResponsePartition,
     TxnOffsetCommitResponseTopic,
 };
-use klamm_protocol::Encoding;
 
 /// First version whose clients survive COORDINATOR_LOAD_IN_PROGRESS (KAFKA-7296).
 const LOAD_IN_PROGRESS_VERSION: i16 = 2;

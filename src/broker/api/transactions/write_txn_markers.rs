@@ -14,7 +14,7 @@ use klamm_protocol::write_txn_markers::{
     Request, Response, WritableTxnMarker, WritableTxnMarkerPartitionResult,
     WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
 };
-use klamm_security::audit::{text, ChangeEvent};
+use klamm_security::audit::{ChangeEvent, text};
 
 pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
     let allowed = session.guard.require_unless(

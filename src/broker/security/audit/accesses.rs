@@ -5,11 +5,11 @@ use std::collections::HashSet;
 
 use serde_json::json;
 
+use super::Shared;
 use super::event::Event;
 use super::queue::Class;
-use super::Shared;
 use crate::Security;
-use klamm_model::{lock, Caller, Operation, Principal, Timestamp, TopicId};
+use klamm_model::{Caller, Operation, Principal, Timestamp, TopicId, lock};
 
 const HOUR_MS: i64 = 60 * 60 * 1000;
 /// The most accesses that a node remembers in an hour. Further ones are lost.

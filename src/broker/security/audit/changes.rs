@@ -4,7 +4,7 @@
 use std::iter::empty;
 use std::mem::replace;
 
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 use super::backlog::Number;
 use super::event::Event;

@@ -3,9 +3,9 @@
 use std::net::IpAddr;
 
 use serde::Serialize;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
-use klamm_model::{truncated, BrokerId, Caller, Principal, Timestamp};
+use klamm_model::{BrokerId, Caller, Principal, Timestamp, truncated};
 
 /// Longer texts are cut. No valid name is longer.
 const TEXT_BYTES_MAX: usize = 1024;

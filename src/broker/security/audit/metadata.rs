@@ -5,9 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::{json, Map, Value};
+use serde_json::{Map, Value, json};
 
-use super::event::{cut, text, ITEMS_MAX};
+use super::event::{ITEMS_MAX, cut, text};
 use super::{ChangeEvent, Outcome, PendingChanges};
 use crate::Guard;
 use klamm_engine::metadata::alter_acls::deleted;
@@ -20,7 +20,7 @@ use klamm_engine::metadata::delete_topics::TopicRef;
 use klamm_engine::metadata::elect_leaders::ElectionType;
 use klamm_engine::metadata::{ConfigKey, MetadataImage, Topic};
 use klamm_model::{
-    quota_value, Acl, AclFilter, BrokerId, PatternFilter, RoleChange, TopicPartition,
+    Acl, AclFilter, BrokerId, PatternFilter, RoleChange, TopicPartition, quota_value,
 };
 
 /// In place of the value of an unknown config. Klamm has no secret configs, but clients may try to set Kafka's.

@@ -5,9 +5,9 @@ use std::mem::take;
 
 use serde_json::Value;
 
+use super::AuditCounts;
 use super::backlog::{Backlog, Number};
 use super::event::{Event, Fields};
-use super::AuditCounts;
 use klamm_model::{BrokerId, Timestamp};
 
 /// The writer takes records until it has this many bytes.

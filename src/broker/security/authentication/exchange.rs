@@ -3,12 +3,12 @@
 use tokio::time::sleep;
 
 use super::identity::{Identity, Password, Proof};
-use super::{tokens, Authenticator, TokenError, FAILURE_DELAY};
+use super::{Authenticator, FAILURE_DELAY, TokenError, tokens};
 use klamm_model::{Principal, ScramMechanism};
 use klamm_protocol::sasl::node::Proofs;
 use klamm_protocol::sasl::oauth::{self, ClientMessage};
 use klamm_protocol::sasl::scram::{Challenge, ClientFirst};
-use klamm_protocol::sasl::{plain, Mechanism, SaslError};
+use klamm_protocol::sasl::{Mechanism, SaslError, plain};
 
 /// An exchange that waits for the client's next message.
 pub struct Exchange {

@@ -5,8 +5,8 @@ use std::time::Instant;
 
 use tokio::time::sleep_until;
 
-use super::users::exists_since;
 use super::Authenticator;
+use super::users::exists_since;
 use klamm_engine::access::Access;
 use klamm_model::{ErrorCode, Principal, Refusal, ScramCredential, ScramMechanism, TokenKey};
 

@@ -15,9 +15,9 @@ use tokio::sync::oneshot;
 use super::exchange::{Exchange, Next, Step};
 use super::identity::{Identity, Proof};
 use super::{Admission, Authenticator};
-use klamm_model::{cut_message, Authentication, ErrorCode, Refusal};
+use klamm_model::{Authentication, ErrorCode, Refusal, cut_message};
 use klamm_protocol::sasl::{Mechanism, RENEWAL_INTERVAL_MIN};
-use klamm_protocol::{sasl_authenticate, sasl_handshake, ApiKey, Encoding, Opaque};
+use klamm_protocol::{ApiKey, Encoding, Opaque, sasl_authenticate, sasl_handshake};
 
 /// Enough for ApiVersions twice, SaslHandshake and two messages.
 const UNAUTHENTICATED_REQUESTS_MAX: u8 = 8;
@@ -242,7 +242,7 @@ impl Login {
         let is_unframed = self.listener.encoding == Encoding::Kafka && version == 0;
         match &mut self.stage {
             _ if self.exchange.is_some() => {
-                return Err("the client started a login during another one")
+                return Err("the client started a login during another one");
             }
             Stage::LoggedIn { mechanism, .. } if *mechanism != chosen || is_unframed => {
                 return Err(

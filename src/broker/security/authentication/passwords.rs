@@ -5,16 +5,16 @@
 
 use std::collections::HashMap;
 use std::io;
-use std::panic::{catch_unwind, AssertUnwindSafe};
-use std::sync::{mpsc, Arc, Mutex};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::{Arc, Mutex, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use tokio::sync::{oneshot, Semaphore, SemaphorePermit};
+use tokio::sync::{Semaphore, SemaphorePermit, oneshot};
 
 use super::identity::Password;
 use klamm_engine::access::Access;
-use klamm_model::{lock, ScramCredential, ScramMechanism};
+use klamm_model::{ScramCredential, ScramMechanism, lock};
 use klamm_protocol::sasl::node::NodeKey;
 use klamm_protocol::sasl::scram::is_password;
 

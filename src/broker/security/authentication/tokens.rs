@@ -9,8 +9,8 @@ use jsonwebtoken::{Algorithm, DecodingKey, Validation};
 use serde_json::Value;
 
 use super::identity::{Identity, OwnToken, Proof};
-use super::{own_tokens, Authenticator};
-use klamm_model::{validate_role_name, validate_user_name, Principal, Timestamp};
+use super::{Authenticator, own_tokens};
+use klamm_model::{Principal, Timestamp, validate_role_name, validate_user_name};
 use klamm_protocol::sasl::oauth::{TOKEN_BYTES_MAX, TOKEN_ROLES_MAX};
 
 const KEY_ID_BYTES_MAX: usize = 512;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-use klamm_model::{lock, Operation, Principal, Resource, ResourceType};
+use klamm_model::{Operation, Principal, Resource, ResourceType, lock};
 
 /// The most rows of the table.
 const ROWS_MAX: usize = 10_000;

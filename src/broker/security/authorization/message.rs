@@ -16,7 +16,9 @@ pub(super) fn denied(principal: &Principal, operation: Operation, on: Resource<'
             (what.clone(), what)
         }
     };
-    format!("{who} may not {operation} {what}; see: klamm acl explain --user {user} {operation} {arguments}")
+    format!(
+        "{who} may not {operation} {what}; see: klamm acl explain --user {user} {operation} {arguments}"
+    )
 }
 
 /// For a topic whose name the caller must not learn.

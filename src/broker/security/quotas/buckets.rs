@@ -3,8 +3,8 @@
 //! A bucket that is full and unused is the same as a new one, so it is dropped. Only clients that are active at the
 //! moment need memory, and their number is limited too.
 
-use std::collections::hash_map::RandomState;
 use std::collections::HashMap;
+use std::collections::hash_map::RandomState;
 use std::hash::{BuildHasher, Hash};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
@@ -13,7 +13,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use klamm_engine::quota::{Quota, QuotaBucket, Scope};
-use klamm_model::{lock, QuotaKind, Uptime};
+use klamm_model::{QuotaKind, Uptime, lock};
 
 /// The maximum number of buckets. Further clients get one for each connection, which they don't share.
 const BUCKETS_MAX: usize = 100_000;

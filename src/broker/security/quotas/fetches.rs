@@ -7,13 +7,13 @@
 use std::time::Duration;
 
 use tokio::sync::MutexGuard;
-use tokio::time::{sleep, timeout_at, Instant};
+use tokio::time::{Instant, sleep, timeout_at};
 use tokio_util::sync::CancellationToken;
 
-use super::throttle::{Meter, Throttle, CHECK_INTERVAL, SHORT_PAUSE_MAX};
+use super::throttle::{CHECK_INTERVAL, Meter, SHORT_PAUSE_MAX, Throttle};
 use klamm_model::QuotaKind;
-use klamm_protocol::fetch::QUOTA_WAIT_MAX;
 use klamm_protocol::Encoding;
+use klamm_protocol::fetch::QUOTA_WAIT_MAX;
 
 const KIND: QuotaKind = QuotaKind::ConsumerByteRate;
 /// A response has what the quota gives in this time.

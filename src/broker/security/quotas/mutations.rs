@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::buckets::SharedBucket;
-use super::throttle::{Throttle, LONG_PAUSE_MAX, SHORT_PAUSE_MAX};
+use super::throttle::{LONG_PAUSE_MAX, SHORT_PAUSE_MAX, Throttle};
 use klamm_engine::metadata::change::{Change, Decided};
 use klamm_engine::metadata::create_partitions::NewPartitions;
 use klamm_engine::metadata::create_topics::NewTopic;

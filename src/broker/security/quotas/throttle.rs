@@ -9,14 +9,14 @@ use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::{watch, Mutex};
-use tokio::time::{sleep, Instant};
+use tokio::sync::{Mutex, watch};
+use tokio::time::{Instant, sleep};
 
 use super::buckets::{QuotaBuckets, SharedBucket};
 use super::fetches::PORTION_MIN;
 use crate::Security;
 use klamm_engine::metadata::MetadataImage;
-use klamm_engine::quota::{portion_bytes, Quota, Quotas, Scope};
+use klamm_engine::quota::{Quota, Quotas, Scope, portion_bytes};
 use klamm_model::Principal;
 use klamm_model::QuotaKind::{
     self, ConsumerByteRate, ControllerMutationRate, ProducerByteRate, RequestPercentage,

@@ -7,18 +7,18 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use actix::prelude::*;
-use tokio::sync::{mpsc, Semaphore};
+use tokio::sync::{Semaphore, mpsc};
 
 use super::answers::Replies;
 use super::close_silent::close_on_request;
 use super::{Connection, ConnectionGauges, Reading};
+use crate::ConnectionLimits;
 use crate::budget::Reservation;
 use crate::listener::{Accepted, ConnectionPermit, ListenerState};
-use crate::reader::{arrivals, FrameLimit};
+use crate::reader::{FrameLimit, arrivals};
 use crate::request_order::RequestOrder;
 use crate::socket::{Socket, SocketReader, SocketWriter};
-use crate::writer::{write_and_close, Outbox};
-use crate::ConnectionLimits;
+use crate::writer::{Outbox, write_and_close};
 use klamm_actors::status::{ActorStatus, Kind};
 use klamm_api::{ApiContext, Session};
 use klamm_security::audit::LoginEvent;

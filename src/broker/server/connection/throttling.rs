@@ -1,7 +1,7 @@
 //! Charges a connection's requests to its client's quotas ([`Throttle`]), and reports the pause in the responses. The
 //! `reader` does the pausing. Nothing is charged or measured while the cluster has no quotas.
 
-use std::future::{poll_fn, Future};
+use std::future::{Future, poll_fn};
 use std::pin::Pin;
 use std::time::{Duration, Instant};
 

@@ -2,7 +2,7 @@
 
 use tokio::time::{sleep, timeout};
 
-use super::{Ended, Reader, READ_BYTES_MIN};
+use super::{Ended, READ_BYTES_MIN, Reader};
 
 impl Reader {
     /// A large frame is completed first, since it holds memory that all connections share.

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::series::{Labels, Series};
 use super::Detail;
+use super::series::{Labels, Series};
 use crate::groups::Groups;
 
 /// The lag of a partition is missing if its leader didn't answer.

@@ -28,20 +28,20 @@ mod topics;
 use std::net::SocketAddr;
 use std::sync::{Arc, RwLock};
 
+use axum::Extension;
 use axum::extract::State;
-use axum::http::{header::CONTENT_TYPE, StatusCode};
+use axum::http::{StatusCode, header::CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-use axum::Extension;
 use klamm_api::ApiContext;
-use klamm_model::{read_lock, write_lock, Caller, Operation, Resource};
+use klamm_model::{Caller, Operation, Resource, read_lock, write_lock};
 use klamm_transport::ServerTls;
 use klamm_web::HttpError;
-use prometheus::{TextEncoder, TEXT_FORMAT};
+use prometheus::{TEXT_FORMAT, TextEncoder};
 use tokio::sync::Mutex;
 
 use crate::blocking::BlockingJobs;
-use crate::groups::{collect, Groups};
+use crate::groups::{Groups, collect};
 use crate::{NodeHandle, Setup};
 use queues::Queues;
 use selection::Selection;

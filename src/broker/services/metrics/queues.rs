@@ -8,7 +8,7 @@ use futures_util::stream::{self, StreamExt};
 use tokio::time::sleep;
 
 use super::{Detail, Labels, Series};
-use crate::groups::{Groups, GROUPS_AT_ONCE};
+use crate::groups::{GROUPS_AT_ONCE, Groups};
 use klamm_actors::share::{Progress, Shares};
 use klamm_engine::group::GroupProtocol;
 use klamm_engine::metadata::MetadataImage;

@@ -2,7 +2,7 @@
 
 use klamm_registry::{Answer, Deleted, Page, Registry, Request, SubjectVersion, VersionId};
 use klamm_security::audit::ChangeEvent;
-use serde_json::{json, Map, Value};
+use serde_json::{Map, Value, json};
 
 /// `answer` is the one that the request gets if the change succeeds, and `registry` the state before it.
 pub fn describe(registry: &Registry, request: &Request, answer: &Answer) -> ChangeEvent {

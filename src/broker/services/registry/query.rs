@@ -2,12 +2,12 @@
 
 use std::sync::{Arc, Once};
 
-use super::{audit, SharedState};
+use super::{SharedState, audit};
 use klamm_engine::access::{Access, Policy};
 use klamm_model::{Authorization, Caller, Operation, Resource};
 use klamm_registry::{Answer, ApiError, Decision, Denial, Registry, Request, Rights};
-use klamm_security::audit::PendingChanges;
 use klamm_security::Security;
+use klamm_security::audit::PendingChanges;
 
 /// For the log and the audit.
 const ACTION: &str = "the schema registry";

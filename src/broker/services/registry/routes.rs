@@ -3,15 +3,15 @@
 use std::sync::Arc;
 
 use actix_rt::task::JoinError;
+use axum::Extension;
 use axum::body::{Body, Bytes};
 use axum::extract::State;
 use axum::http::header::{ACCEPT, ALLOW, CONTENT_TYPE};
 use axum::http::{self, HeaderMap, HeaderValue, Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
-use axum::Extension;
 
-use super::{panicked, Query, SchemaRegistry};
+use super::{Query, SchemaRegistry, panicked};
 use crate::blocking::BlockingJobs;
 use crate::{NodeHandle, Setup};
 use klamm_model::Caller;

@@ -6,14 +6,14 @@
 
 use std::sync::{Arc, RwLock, RwLockReadGuard};
 
-use actix_rt::task::{spawn_blocking, JoinError};
-use klamm_model::{read_lock, write_lock, Offset};
+use actix_rt::task::{JoinError, spawn_blocking};
+use klamm_model::{Offset, read_lock, write_lock};
 use klamm_registry::{Answer, ApiError, Decision, Registry, Request};
 use tokio::sync::watch;
 
-use super::{panicked, Query};
-use crate::blocking::BlockingJobs;
+use super::{Query, panicked};
 use crate::Position;
+use crate::blocking::BlockingJobs;
 
 /// One slow decision doesn't hold up the others.
 const DECISION_THREADS: usize = 2;

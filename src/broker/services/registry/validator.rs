@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use klamm_api::produce::{InvalidRecords, SchemaValidator};
-use klamm_model::{cut_message, ErrorCode, Refusal, SchemaRule, SchemaRules};
+use klamm_model::{ErrorCode, Refusal, SchemaRule, SchemaRules, cut_message};
 use klamm_record::{BatchRecords, RecordError, RecordFault, RecordView, RefusedRecords};
 use klamm_registry::{Registry, Validator, Violation};
 use klamm_schema::RecordPart;

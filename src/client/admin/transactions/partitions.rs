@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::{sleep, Instant};
+use tokio::time::{Instant, sleep};
 
-use super::{TransactionDescription, RETRY_TIMEOUT};
-use crate::admin::{check_partition, only_result, Admin};
+use super::{RETRY_TIMEOUT, TransactionDescription};
+use crate::admin::{Admin, check_partition, only_result};
 use crate::cluster::leader_in;
 use crate::coordinator::Retries;
 use crate::{ClientError, TopicPartition};

@@ -1,7 +1,7 @@
 //! The contents of a fetch request.
 
-use crate::consumer::state::PartitionRequest;
 use crate::consumer::Shared;
+use crate::consumer::state::PartitionRequest;
 use klamm_model::LeaderEpoch;
 use klamm_protocol::fetch;
 

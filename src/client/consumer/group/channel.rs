@@ -6,10 +6,10 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use super::membership::{Event, Identity};
 use super::TopicPartition;
+use super::membership::{Event, Identity};
 use crate::ClientError;
-use klamm_model::{lock, Offset};
+use klamm_model::{Offset, lock};
 
 #[derive(Debug)]
 pub(super) struct MemberChannel {

@@ -5,16 +5,16 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::{sleep, Instant};
+use tokio::time::{Instant, sleep};
 
 use super::channel::{MemberChannel, OwnershipEpoch};
 use super::membership::Identity;
 use super::{GroupConfig, TopicPartition};
-use crate::consumer::state::State;
-use crate::consumer::Shared;
-use crate::coordinator::{refused, Coordinator};
-use crate::groups::{first_error, offset_commit_topics, TransactionStamp};
 use crate::ClientError;
+use crate::consumer::Shared;
+use crate::consumer::state::State;
+use crate::coordinator::{Coordinator, refused};
+use crate::groups::{TransactionStamp, first_error, offset_commit_topics};
 use klamm_model::{ErrorCode, Offset};
 use klamm_protocol::offset_commit;
 

@@ -5,10 +5,10 @@ use std::fmt;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use super::assignor::Assignor;
 use super::TopicPartition;
-use crate::cluster::FOREVER;
+use super::assignor::Assignor;
 use crate::ClientError;
+use crate::cluster::FOREVER;
 use klamm_model::Offset;
 
 /// When offsets are committed.

@@ -4,12 +4,12 @@ use std::sync::{Arc, Weak};
 
 use super::commits::{Destination, Offsets};
 use super::requests::fetch_offsets;
-use super::{assigned_offsets, Commits, Group};
-use crate::consumer::state::{State, UpTo};
+use super::{Commits, Group, assigned_offsets};
+use crate::ClientError;
 use crate::consumer::Shared;
+use crate::consumer::state::{State, UpTo};
 use crate::coordinator::Retries;
 use crate::groups::{GroupOffsets, TransactionStamp};
-use crate::ClientError;
 use klamm_model::ErrorCode;
 
 /// Offsets of a consumer that are pending in a transaction.

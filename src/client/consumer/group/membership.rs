@@ -25,8 +25,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::TopicPartition;
-use crate::consumer::failures::Failures;
 use crate::consumer::ConsumerConfig;
+use crate::consumer::failures::Failures;
 use crate::{ClientConfig, ClientError};
 pub(super) use messages::{Effect, Event, Identity, LeaderData};
 

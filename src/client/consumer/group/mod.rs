@@ -28,9 +28,9 @@ pub(crate) use in_transaction::SentOffsets;
 
 use super::state::{State, UpTo};
 use super::{OffsetReset, Shared, TopicPartition};
+use crate::ClientError;
 use crate::coordinator::Coordinator;
 use crate::groups::GroupOffsets;
-use crate::ClientError;
 use channel::{MemberChannel, PollGuard, RevocationAck};
 use commits::{Committer, Offsets};
 use config::{Listener, NoListener};

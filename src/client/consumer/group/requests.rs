@@ -4,23 +4,23 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::{sleep, timeout, Instant};
+use tokio::time::{Instant, sleep, timeout};
 
+use super::TopicPartition;
 use super::assignor::{Assignor, Member, PartitionCounts, TopicSet};
 use super::commits::{Committer, Offsets};
 use super::membership::{Identity, LeaderData};
-use super::TopicPartition;
 use crate::admin::millis;
 use crate::consumer_protocol::{
-    decode_assignment, encode_assignment, Subscription, NO_GENERATION, PROTOCOL_TYPE,
+    NO_GENERATION, PROTOCOL_TYPE, Subscription, decode_assignment, encode_assignment,
 };
-use crate::coordinator::{refused, Coordinator};
+use crate::coordinator::{Coordinator, refused};
 use crate::groups::{committed_offsets, offset_fetch_code, offset_fetch_request};
 use crate::{Client, ClientError};
 use klamm_model::ErrorCode;
 use klamm_protocol::offset_fetch::OffsetFetchRequestTopic;
 use klamm_protocol::sync_group::SyncGroupRequestAssignment;
-use klamm_protocol::{heartbeat, join_group, leave_group, offset_fetch, sync_group, Opaque};
+use klamm_protocol::{Opaque, heartbeat, join_group, leave_group, offset_fetch, sync_group};
 
 /// How much longer than the rebalance timeout to wait for the coordinator.
 const JOIN_GRACE: Duration = Duration::from_secs(5);

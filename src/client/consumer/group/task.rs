@@ -4,17 +4,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::task::JoinSet;
-use tokio::time::{sleep_until, timeout, Instant};
+use tokio::time::{Instant, sleep_until, timeout};
 
 use super::assignor::{PartitionCounts, TopicSet};
 use super::channel::{MemberStatus, PollState};
 use super::commits::{Committer, Offsets};
 use super::membership::{Effect, Event, Identity, MemberConfig, Membership};
-use super::requests::{count_partitions, fetch_offsets, GroupRequests, SyncAnswer};
-use super::{Commits, UpTo, LAST_COMMIT_TIMEOUT};
+use super::requests::{GroupRequests, SyncAnswer, count_partitions, fetch_offsets};
+use super::{Commits, LAST_COMMIT_TIMEOUT, UpTo};
+use crate::ClientError;
 use crate::cluster::FOREVER;
 use crate::consumer::state::State;
-use crate::ClientError;
 use klamm_model::ErrorCode;
 use klamm_protocol::join_group;
 

@@ -5,10 +5,10 @@ use std::collections::VecDeque;
 use tokio::time::Instant;
 
 use super::progress::Progress;
+use crate::ClientError;
+use crate::consumer::ConsumerConfig;
 use crate::consumer::failures::Failures;
 use crate::consumer::fetched::Fetched;
-use crate::consumer::ConsumerConfig;
-use crate::ClientError;
 use klamm_model::{BrokerId, Offset, TopicId};
 
 /// A partition that is read.

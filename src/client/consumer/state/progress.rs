@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{out_of_range, Key, Needs, PartitionRequest, Phase, State};
-use crate::consumer::OffsetReset;
+use super::{Key, Needs, PartitionRequest, Phase, State, out_of_range};
 use crate::ClientError;
+use crate::consumer::OffsetReset;
 use klamm_model::Offset;
 
 /// The progress in one partition.

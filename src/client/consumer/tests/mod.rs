@@ -4,8 +4,8 @@ use std::future::Future;
 use std::time::Duration;
 
 use super::*;
-use crate::fake_broker::FakeBroker;
 use crate::Batches;
+use crate::fake_broker::FakeBroker;
 use klamm_model::Timestamp;
 use klamm_record::{Batch, BatchBuilder, Codec, ProducerStamp};
 

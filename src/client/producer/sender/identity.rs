@@ -1,13 +1,13 @@
 //! The producer identity and sequence numbers of a partition's batches.
 
-use tokio::time::{sleep, timeout_at, Instant};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use super::{Sender, SequenceCheck};
+use crate::ProduceError;
 use crate::producer::identity::Identity;
 use crate::producer::transaction::Progress;
-use crate::ProduceError;
 use klamm_model::ErrorCode;
-use klamm_record::{restamp, sequence_after, ProducerStamp};
+use klamm_record::{ProducerStamp, restamp, sequence_after};
 
 /// The identity that the next batch gets.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -118,7 +118,7 @@ impl Sender {
             match restamp(&sent.bytes, stamp) {
                 Ok(bytes) => sent.bytes = bytes,
                 Err(error) => {
-                    return self.fail_partition(ErrorCode::InvalidRecord, error.to_string())
+                    return self.fail_partition(ErrorCode::InvalidRecord, error.to_string());
                 }
             }
         }

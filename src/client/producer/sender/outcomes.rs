@@ -7,7 +7,7 @@ use crate::producer::attempt::SentBatch;
 use crate::producer::buffer::Take;
 use crate::producer::record::{Appended, BatchOutcome};
 use crate::{ProduceError, TransactionError};
-use klamm_model::{lock, plural, ErrorCode};
+use klamm_model::{ErrorCode, lock, plural};
 
 impl Sender {
     /// Fails all batches in flight with a timeout: whether they were appended isn't known.

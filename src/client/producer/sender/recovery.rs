@@ -4,11 +4,11 @@ use std::ops::ControlFlow;
 use std::sync::atomic::Ordering;
 
 use tokio::time::error::Elapsed;
-use tokio::time::{sleep_until, timeout_at, Instant};
+use tokio::time::{Instant, sleep_until, timeout_at};
 
-use super::{leader_replaced, Sender, SequenceCheck, Transmitted, NO_ANSWER};
-use crate::producer::attempt::{count_if_removed, outcome, Failure, Metadata, SentBatch};
+use super::{NO_ANSWER, Sender, SequenceCheck, Transmitted, leader_replaced};
 use crate::ProduceError;
+use crate::producer::attempt::{Failure, Metadata, SentBatch, count_if_removed, outcome};
 use klamm_model::ErrorCode;
 
 /// How a pause between two attempts ended.

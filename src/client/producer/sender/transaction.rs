@@ -6,9 +6,9 @@
 use std::sync::Arc;
 
 use super::Sender;
+use crate::ProduceError;
 use crate::producer::attempt::Failure;
 use crate::producer::transaction::Progress;
-use crate::ProduceError;
 use klamm_model::ErrorCode;
 
 impl Sender {

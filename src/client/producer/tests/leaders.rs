@@ -1,9 +1,9 @@
 //! A leader that hangs or is cut off, and its successor.
 
 use super::*;
+use crate::ClientConfig;
 use crate::fake_broker::{FakeBroker, Fault};
 use crate::tests::client;
-use crate::ClientConfig;
 
 #[tokio::test]
 async fn a_leader_that_hangs_in_the_handshake_is_left_for_its_successor() {

@@ -3,7 +3,7 @@
 use super::*;
 use crate::fake_broker::FakeBroker;
 use crate::tests::client;
-use crate::{partition_of_key, ClientConfig};
+use crate::{ClientConfig, partition_of_key};
 
 #[tokio::test]
 async fn keys_map_to_the_same_partitions_as_in_kafka() {

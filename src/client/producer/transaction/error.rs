@@ -29,7 +29,9 @@ pub enum TransactionError {
     },
     /// A newer producer has the transactional id, or `klamm txn abort` has taken it. This producer can't begin another
     /// transaction.
-    #[error("the producer was fenced and its transaction aborted: a newer producer or an administrator took over the transactional id {transactional_id}")]
+    #[error(
+        "the producer was fenced and its transaction aborted: a newer producer or an administrator took over the transactional id {transactional_id}"
+    )]
     Fenced {
         /// The producer's name.
         transactional_id: String,

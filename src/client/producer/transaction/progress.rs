@@ -9,12 +9,12 @@ use tokio::time::Instant;
 
 use super::TransactionError;
 use crate::groups::TransactionStamp;
+use crate::producer::Shared;
 use crate::producer::buffer::Partition;
 use crate::producer::sender::Sender;
 use crate::producer::topic::Topic;
-use crate::producer::Shared;
 use crate::{ClientError, ProduceError};
-use klamm_model::{lock, ErrorCode};
+use klamm_model::{ErrorCode, lock};
 
 #[derive(Debug)]
 pub(in crate::producer) struct Progress {

@@ -7,8 +7,8 @@
 
 mod registration;
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tokio::sync::Mutex;
@@ -17,7 +17,7 @@ use super::{Progress, TransactionConfig, TransactionError};
 use crate::coordinator::Coordinator;
 use crate::groups::TransactionStamp;
 use crate::{Client, ClientError};
-use klamm_model::{lock, ErrorCode, Outcome, ProducerIdentity};
+use klamm_model::{ErrorCode, Outcome, ProducerIdentity, lock};
 use registration::Registration;
 
 #[derive(Debug)]
@@ -271,7 +271,9 @@ impl Session {
                 "the transactional id {name} has expired, because it was unused for too long"
             )),
             _ if progress.begun_at.elapsed() >= timeout => TransactionError::TimedOut { timeout },
-            (_, None) => TransactionError::aborted("the producer lost its connection to the coordinator, or an administrator aborted it"),
+            (_, None) => TransactionError::aborted(
+                "the producer lost its connection to the coordinator, or an administrator aborted it",
+            ),
             (_, Some(_)) => TransactionError::aborted("the coordinator aborted it"),
         }
     }

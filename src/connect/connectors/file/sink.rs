@@ -10,8 +10,8 @@ use std::os::unix::fs::{FileExt, MetadataExt};
 
 use cap_std::fs::Dir;
 use klamm_connect::{
-    async_trait, java, Access, ConfigError, Connector, Error, Key, Place, Plugin, Positions,
-    Record, Result, Sandbox, Settings, Sink, TaskContext, Value,
+    Access, ConfigError, Connector, Error, Key, Place, Plugin, Positions, Record, Result, Sandbox,
+    Settings, Sink, TaskContext, Value, async_trait, java,
 };
 
 const CLASS: &str = "org.apache.kafka.connect.file.FileStreamSinkConnector";

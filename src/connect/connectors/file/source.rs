@@ -4,11 +4,11 @@
 //! file and its rotations, by which it notices that the file was replaced.
 
 use klamm_connect::{
-    async_trait, Access, Batch, ConfigError, Connector, Error, Key, Plugin, Properties, Result,
-    Sandbox, Settings, Source, SourceOffsets, TaskContext,
+    Access, Batch, ConfigError, Connector, Error, Key, Plugin, Properties, Result, Sandbox,
+    Settings, Source, SourceOffsets, TaskContext, async_trait,
 };
 use serde::Deserialize;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 use crate::logs::config;
 use crate::logs::cursor::Cursor;

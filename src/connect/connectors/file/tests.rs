@@ -8,7 +8,7 @@ use klamm_connect::{
 use serde_json::json;
 
 use super::{SINK, SOURCE};
-use crate::logs::tests::{settings, Home};
+use crate::logs::tests::{Home, settings};
 
 const FILE: &str = "./in [1].txt";
 
@@ -196,7 +196,7 @@ async fn a_task_that_was_added_after_a_crash_removes_the_torn_line() {
 #[cfg(target_os = "linux")]
 #[tokio::test]
 async fn the_sink_writes_again_if_the_file_is_removed_during_a_write() {
-    use std::fs::{read_to_string, File};
+    use std::fs::{File, read_to_string};
     use std::os::unix::fs::MetadataExt;
 
     let home = Home::new();
@@ -230,8 +230,10 @@ async fn paths_outside_the_sandbox_are_refused() {
         let errors = connector
             .validate(&settings(connector, keys), &home.sandbox())
             .await;
-        assert!(errors[0]
-            .to_string()
-            .starts_with("file: ../elsewhere is outside"));
+        assert!(
+            errors[0]
+                .to_string()
+                .starts_with("file: ../elsewhere is outside")
+        );
     }
 }

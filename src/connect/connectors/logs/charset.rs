@@ -1,7 +1,7 @@
 //! [`Charset`]: finding line breaks in encoded text, and decoding the lines between them.
 
 use bytes::Bytes;
-use encoding_rs::{Encoding, UTF_16BE, UTF_16LE, UTF_8};
+use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
 use klamm_connect::Text;
 
 pub const LF: u16 = b'\n' as u16;

@@ -9,7 +9,7 @@ use encoding_rs::Encoding;
 use klamm_connect::Text;
 use regex::Regex;
 
-use super::charset::{Charset, CR, LF};
+use super::charset::{CR, Charset, LF};
 use super::content::MARK_BYTES;
 
 /// Fewer NUL bytes at the beginning of a line are data, such as the id of a schema.

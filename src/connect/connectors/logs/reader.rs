@@ -3,7 +3,7 @@
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use klamm_connect::{Data, Record, Result, Schema, Settings, TaskContext, Text, Type};
-use tokio::time::{sleep_until, Instant};
+use tokio::time::{Instant, sleep_until};
 
 use super::config::{SCAN_INTERVAL, TOPIC};
 use super::tail::{Output, Tail};

@@ -4,8 +4,8 @@
 //! existing files have been given their start position.
 
 use klamm_connect::{
-    async_trait, Access, Batch, ConfigError, Connector, Data, Error, Header, Key, Plugin,
-    Properties, Record, Result, Sandbox, Settings, Source, SourceOffsets, TaskContext, Text,
+    Access, Batch, ConfigError, Connector, Data, Error, Header, Key, Plugin, Properties, Record,
+    Result, Sandbox, Settings, Source, SourceOffsets, TaskContext, Text, async_trait,
 };
 use regex::Regex;
 use serde_json::Value;
@@ -14,7 +14,7 @@ use super::config;
 use super::cursor::Cursor;
 use super::lines::Multiline;
 use super::reader::Reader;
-use super::selection::{patterns, Selection};
+use super::selection::{Selection, patterns};
 use super::tail::{Beginning, CursorId, Rules, Start, Tail};
 
 /// Reads log files through their rotations.

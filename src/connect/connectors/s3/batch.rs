@@ -8,12 +8,12 @@ use jiff::tz::TimeZone;
 use klamm_connect::{ConfigError, Origin, Record, Result, Settings};
 use sha2::{Digest, Sha256};
 
+use super::Options;
 use super::format::{Contents, Draft};
 use super::journal::File;
 use super::keys::{BY_FIELD, BY_PARTITION};
-use super::layout::{Name, ID_CHARS};
+use super::layout::{ID_CHARS, Name};
 use super::time::{Extractor, Now};
-use super::Options;
 
 /// The most directories in a batch, which bounds the duration of a commit.
 const DIRECTORIES_MAX: usize = 1000;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use klamm_connect::{async_trait, ConfigError, S3Account, Sandbox, Settings};
+use klamm_connect::{ConfigError, S3Account, Sandbox, Settings, async_trait};
 use object_store::aws::{AwsCredential, AwsCredentialProvider};
 use object_store::{CredentialProvider, StaticCredentialProvider};
 

@@ -1,22 +1,22 @@
 //! [`Transport`]: carries the requests of `object_store` through the sandbox.
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use base64::prelude::{Engine, BASE64_STANDARD};
+use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
 use http::{Method, Request, Response};
 use http_body_util::BodyExt;
 use klamm_connect::{
-    async_trait, ConfigError, Error, ErrorKind, HttpClient, Proxy, Result, Sandbox, Settings,
+    ConfigError, Error, ErrorKind, HttpClient, Proxy, Result, Sandbox, Settings, async_trait,
 };
 use md5::{Digest, Md5};
+use object_store::ClientOptions;
 use object_store::aws::{AwsAuthorizer, AwsCredentialProvider};
 use object_store::client::{
     self, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
 };
-use object_store::ClientOptions;
 
 /// A request may take this long, plus the time for its body at [`BYTES_PER_SECOND_MIN`].
 const TIMEOUT: Duration = Duration::from_secs(60);

@@ -25,7 +25,7 @@ use object_store::path::Path;
 use serde::{Deserialize, Serialize};
 
 use super::concurrently;
-use super::layout::{self, escape, Name};
+use super::layout::{self, Name, escape};
 use super::store::{Store, Version};
 
 /// A later format that this code would misread gets a higher number.

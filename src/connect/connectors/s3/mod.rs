@@ -21,10 +21,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::time::{Duration, Instant};
 
-use futures_util::{stream, StreamExt, TryStreamExt};
+use futures_util::{StreamExt, TryStreamExt, stream};
 use klamm_connect::{
-    async_trait, ConfigError, Connector, Error, ErrorKind, Plugin, Positions, Record, Result,
-    Sandbox, Schema, Settings, Sink, TaskContext, TopicPartition,
+    ConfigError, Connector, Error, ErrorKind, Plugin, Positions, Record, Result, Sandbox, Schema,
+    Settings, Sink, TaskContext, TopicPartition, async_trait,
 };
 use tokio::task::spawn_blocking;
 

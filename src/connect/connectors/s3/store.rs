@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::TryStreamExt;
 use http::{HeaderMap, HeaderValue, Uri};
-use klamm_connect::{ConfigError, Error, Result, Sandbox, Settings, RESPONSE_BYTES_MAX};
+use klamm_connect::{ConfigError, Error, RESPONSE_BYTES_MAX, Result, Sandbox, Settings};
 use object_store::aws::AmazonS3Builder;
 use object_store::path::Path;
 use object_store::{

@@ -3,9 +3,9 @@
 use std::fmt::Write;
 use std::time::{Duration, Instant};
 
+use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::{Offset, TimeZone};
-use jiff::Timestamp;
 use klamm_connect::{ConfigError, Error, Record, Result, Schema, Settings, Value};
 use klamm_value::{Logical, Scalar, Unit};
 
@@ -208,7 +208,7 @@ fn directive(letter: char, count: usize, is_english: bool) -> Result<String, Str
         _ => {
             return Err(format!(
                 "the letter {letter} isn't one of Y y x M w D d e E a H h m s; put text in single quotes"
-            ))
+            ));
         }
     };
     match count {

@@ -44,7 +44,9 @@ impl Incidents {
     }
 
     pub fn set_dropped_datagrams(&self, total: u64) {
-        let message = format!("the kernel has dropped {total} datagrams, which arrived faster than they could be written");
+        let message = format!(
+            "the kernel has dropped {total} datagrams, which arrived faster than they could be written"
+        );
         self.update(Incident::DroppedDatagram, |_| total, &message);
     }
 

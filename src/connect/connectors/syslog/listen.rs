@@ -2,7 +2,7 @@
 //! the kernel drops the datagrams that exceed its buffer.
 
 use std::convert::Infallible;
-use std::future::{pending, Future};
+use std::future::{Future, pending};
 use std::io;
 use std::net::SocketAddr;
 use std::os::fd::AsFd;
@@ -14,13 +14,13 @@ use bytes::{Bytes, BytesMut};
 use futures_util::FutureExt;
 use klamm_connect::Text;
 use klamm_platform::platform;
-use klamm_transport::{begins_with_tls, Stream};
+use klamm_transport::{Stream, begins_with_tls};
 use rustix::net::sockopt;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream, UdpSocket};
-use tokio::sync::{mpsc, watch, OwnedSemaphorePermit, Semaphore};
-use tokio::task::{yield_now, JoinSet};
-use tokio::time::{sleep, Instant};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
+use tokio::task::{JoinSet, yield_now};
+use tokio::time::{Instant, sleep};
 
 use super::framing::{Frame, Framer};
 use super::incidents::{Incident, Incidents};
@@ -233,11 +233,7 @@ impl Intake {
 
     /// How many of the bytes that were just read count towards [`LATE_BYTES_MAX`].
     fn late(&self, bytes: usize) -> usize {
-        if self.is_late() {
-            bytes
-        } else {
-            0
-        }
+        if self.is_late() { bytes } else { 0 }
     }
 
     /// Waits for a socket. `None` if the task is stopping, and the socket is quiet or has had its time.

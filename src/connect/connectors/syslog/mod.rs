@@ -13,11 +13,11 @@ mod tests;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use jiff::tz::TimeZone;
 use jiff::Timestamp;
+use jiff::tz::TimeZone;
 use klamm_connect::{
-    async_trait, Batch, ConfigError, Connector, Error, Key, Plugin, Result, Sandbox, Settings,
-    Source, SourceOffsets, TaskContext,
+    Batch, ConfigError, Connector, Error, Key, Plugin, Result, Sandbox, Settings, Source,
+    SourceOffsets, TaskContext, async_trait,
 };
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;

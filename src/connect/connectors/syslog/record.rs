@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use base64::prelude::{Engine, BASE64_STANDARD};
-use jiff::tz::TimeZone;
+use base64::prelude::{BASE64_STANDARD, Engine};
 use jiff::Timestamp;
+use jiff::tz::TimeZone;
 use klamm_connect::{Data, Field, Record, Schema, Struct, Text, Type, Value};
 
 use super::listen::Received;
-use super::parse::{parse, Element, Format};
+use super::parse::{Element, Format, parse};
 
 /// As rsyslog names them.
 const FACILITIES: [&str; 24] = [

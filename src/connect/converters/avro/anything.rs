@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::decode::{Input, HERE};
+use super::decode::{HERE, Input};
 use super::encode::write_blocks;
 use crate::fault::{Converted, Fault};
 use crate::logical;
@@ -94,7 +94,7 @@ fn read_value(input: &mut Input<'_>) -> Converted<Value> {
                 _ => {
                     return Err(Fault::new(
                         "a schemaless value has several types, or an invalid one",
-                    ))
+                    ));
                 }
             }
         }

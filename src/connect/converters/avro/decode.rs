@@ -5,7 +5,7 @@ use bytes::Bytes;
 use super::plan::entry_types;
 use super::translate::is_struct;
 use crate::allowance::Allowance;
-use crate::fault::{Converted, Fault, DEPTH_MAX};
+use crate::fault::{Converted, DEPTH_MAX, Fault};
 use crate::logical;
 use crate::registry::expansion::{beyond_cut, is_cut};
 use klamm_connect::{Losses, Schema, Struct, Text, Type, Value};

@@ -5,14 +5,14 @@
 
 use std::collections::{HashMap, HashSet};
 
-use super::{anything, parameter, AvroOptions, DEFAULT_PRECISION, MAP_ENTRY, UNION, UNNAMED};
+use super::{AvroOptions, DEFAULT_PRECISION, MAP_ENTRY, UNION, UNNAMED, anything, parameter};
 use crate::fault::{Converted, Fault};
 use crate::logical;
-use crate::registry::names::{self, last_part, PRECISION};
+use crate::registry::names::{self, PRECISION, last_part};
 use klamm_connect::logical::{DATE, TIME, TIMESTAMP};
-use klamm_connect::{java, Field, Schema, Type, Value};
-use klamm_schema::avro::model::{Json, Properties};
+use klamm_connect::{Field, Schema, Type, Value, java};
 use klamm_schema::avro::AvroSchema;
+use klamm_schema::avro::model::{Json, Properties};
 
 pub fn generate(schema: Option<&Schema>, options: AvroOptions) -> Converted<AvroSchema> {
     let mut generator = Generator {

@@ -14,10 +14,10 @@ use std::borrow::Cow;
 
 use crate::fault::{Converted, Fault};
 use crate::nulls::Nulls;
-use crate::registry::{self, names, Decode, Encode, Mapping, Registered};
+use crate::registry::{self, Decode, Encode, Mapping, Registered, names};
 use klamm_connect::{Key, Result, Schema, Settings, Value};
-use klamm_schema::avro::AvroSchema;
 use klamm_schema::SchemaType;
+use klamm_schema::avro::AvroSchema;
 use plan::Plan;
 
 pub const KEYS: &[Key] = registry::with_common_keys![
@@ -129,7 +129,7 @@ impl AvroEncoder {
             None => {
                 return Err(Fault::new(
                     "data without a schema can't be written with a chosen Avro schema",
-                ))
+                ));
             }
         };
         Ok(AvroEncoder { avro, plan })

@@ -4,14 +4,14 @@
 
 use std::collections::HashMap;
 
-use super::generate::{is_union, logical_type};
 use super::AvroOptions;
+use super::generate::{is_union, logical_type};
 use crate::fault::{Converted, Fault};
 use crate::logical::{is_decimal, is_integer};
 use klamm_connect::logical::SCALE;
 use klamm_connect::{Schema, Type};
-use klamm_schema::avro::model::{self as avro, Json, Kind, Primitive, Record, TypeId};
 use klamm_schema::avro::AvroSchema;
+use klamm_schema::avro::model::{self as avro, Json, Kind, Primitive, Record, TypeId};
 
 /// Trying the branches of nested unions could take exponential time.
 const STEPS_MAX: usize = 1_000_000;
@@ -148,7 +148,7 @@ impl Planner<'_> {
         let mut schema = schema.clone();
         match (logical_type(&schema), text(target, "logicalType")) {
             (Some(ours), Some(theirs)) if !ours.eq_ignore_ascii_case(theirs) => {
-                return Err(mismatch(theirs))
+                return Err(mismatch(theirs));
             }
             (_, Some(_)) if is_decimal(&schema) => {
                 let scale = target.properties.get("scale").and_then(Json::as_i32);

@@ -3,13 +3,13 @@
 use std::collections::HashSet;
 
 use super::plan::{key_and_value, text};
-use super::{decode, parameter, AvroOptions, DEFAULT_PRECISION, MAP_ENTRY, UNION, UNNAMED};
+use super::{AvroOptions, DEFAULT_PRECISION, MAP_ENTRY, UNION, UNNAMED, decode, parameter};
 use crate::fault::Converted;
 use crate::registry::expansion::{self, Expansion};
-use crate::registry::names::{last_part, PRECISION};
+use crate::registry::names::{PRECISION, last_part};
 use klamm_connect::{Field, Losses, Schema, Type, Value};
-use klamm_schema::avro::model::{self as avro, Json, Kind, Primitive, Record, TypeId};
 use klamm_schema::avro::AvroSchema;
+use klamm_schema::avro::model::{self as avro, Json, Kind, Primitive, Record, TypeId};
 
 pub fn translate(
     avro: &AvroSchema,
@@ -212,7 +212,7 @@ fn primitive_schema(primitive: Primitive, source: &avro::Type) -> Schema {
             (Primitive::Long, Some("timestamp-millis")) => return Schema::timestamp(),
             // Kafka Connect has no types for Avro's other times. The parameter tells a sink what the number means.
             (Primitive::Long, Some(name)) if name.contains("time") => {
-                return Schema::of(Type::Int64).with_parameter("logicalType", name)
+                return Schema::of(Type::Int64).with_parameter("logicalType", name);
             }
             (Primitive::Bytes, _) => return bytes(source),
             // Kafka Connect has no type for it.

@@ -5,7 +5,7 @@ use std::mem::replace;
 use std::str::FromStr;
 
 use base64::engine::general_purpose::{GeneralPurpose, PAD_INDIFFERENT};
-use base64::{alphabet, Engine};
+use base64::{Engine, alphabet};
 use foldhash::HashMap;
 
 use crate::allowance::Allowance;

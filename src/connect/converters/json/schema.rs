@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use super::read::Reader;
 use super::write::Writer;
 use crate::allowance::Allowance;
-use crate::fault::{shorten, Converted, Fault};
+use crate::fault::{Converted, Fault, shorten};
 use crate::nulls::Nulls;
 use klamm_connect::{Field, Losses, Schema, Text, Type};
 use klamm_value::json::Lexer;

@@ -1,13 +1,13 @@
 //! Writes values as JSON, byte for byte as Kafka Connect does.
 
-use base64::prelude::{Engine, BASE64_STANDARD};
+use base64::prelude::{BASE64_STANDARD, Engine};
 
 use super::read::is_string;
 use crate::fault::{Converted, Fault};
 use crate::json_schema;
 use crate::logical;
 use crate::nulls::Nulls;
-use klamm_connect::{java, Key, Schema, Settings, Struct, Type, Value};
+use klamm_connect::{Key, Schema, Settings, Struct, Type, Value, java};
 use klamm_value::json::plain_length;
 
 /// How decimals are written. Both forms are read.

@@ -1,7 +1,7 @@
 //! Makes a JSON schema from one of Kafka Connect's.
 
 use super::special::Special;
-use super::{Options, ENUM, NAMESPACE};
+use super::{ENUM, NAMESPACE, Options};
 use crate::fault::{Converted, Fault};
 use crate::json::write::{Decimals, Writer};
 use crate::logical::{entry_fields, is_decimal, symbols};

@@ -15,8 +15,8 @@ use crate::logical::{is_decimal, scale};
 use crate::nulls::Nulls;
 use crate::registry::{self, Decode, Encode, Mapping, Registered, Target};
 use klamm_connect::{Field, Key, Losses, Schema, Settings, Text, Type};
-use klamm_schema::json::JsonSchema;
 use klamm_schema::SchemaType;
+use klamm_schema::json::JsonSchema;
 
 pub use special::{is_special, read_special, write_special};
 

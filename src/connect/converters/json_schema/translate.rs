@@ -4,7 +4,7 @@
 
 use std::collections::HashSet;
 
-use super::{Options, ANY, ENUM, ONE_OF};
+use super::{ANY, ENUM, ONE_OF, Options};
 use crate::fault::Converted;
 use crate::registry::expansion::{self, Expansion};
 use klamm_connect::{Field, Losses, Schema, Type};

@@ -4,8 +4,8 @@ use std::borrow::Cow;
 
 use foldhash::HashMap;
 
-use super::special::Special;
 use super::ENUM;
+use super::special::Special;
 use crate::fault::{Converted, Fault};
 use crate::logical;
 use klamm_connect::{Field, Schema, Type};

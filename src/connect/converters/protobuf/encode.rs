@@ -1,7 +1,7 @@
 //! Writes values in Protobuf's binary encoding, by a [`Plan`].
 
-use prost_reflect::prost::encoding::{encode_key, encode_varint, encoded_len_varint, WireType};
 use prost_reflect::Kind;
+use prost_reflect::prost::encoding::{WireType, encode_key, encode_varint, encoded_len_varint};
 
 use super::plan::{Label, MessagePlan, Plan, Shape, Slot, Source};
 use crate::fault::{Converted, Fault};

@@ -3,10 +3,10 @@
 use std::collections::HashSet;
 
 use super::known::{self, Logical, WRAPPERS, WRAPPERS_FILE};
-use super::{is_union, parameter, Options};
+use super::{Options, is_union, parameter};
 use crate::fault::{Converted, Fault};
 use crate::logical;
-use crate::registry::names::{self, last_part, PRECISION};
+use crate::registry::names::{self, PRECISION, last_part};
 use klamm_connect::{Field, Schema, Type};
 use klamm_schema::protobuf::ProtobufSchema;
 

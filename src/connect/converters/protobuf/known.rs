@@ -1,8 +1,8 @@
 //! The messages that stand for logical types, and the wrappers that stand for primitive values.
 
-use jiff::civil::{date, Date};
 use jiff::SignedDuration;
-use prost_reflect::prost::encoding::{encode_key, encode_varint, WireType};
+use jiff::civil::{Date, date};
+use prost_reflect::prost::encoding::{WireType, encode_key, encode_varint};
 use prost_reflect::{DynamicMessage, MessageDescriptor};
 
 use crate::fault::{Converted, Fault};
@@ -131,7 +131,7 @@ impl Logical {
                     "{} can't be written as {}",
                     value.description(),
                     self.message().0
-                )))
+                )));
             }
         }
         Ok(())

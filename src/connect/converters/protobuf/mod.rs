@@ -20,8 +20,8 @@ use crate::registry::names::{self, last_part};
 use crate::registry::{self, Decode, Encode, Mapping, MessagePath, Registered};
 use encode::Writer;
 use klamm_connect::{Key, Schema, Settings, Type};
-use klamm_schema::protobuf::{decode_message_path, encode_message_path, ProtobufSchema};
 use klamm_schema::SchemaType;
+use klamm_schema::protobuf::{ProtobufSchema, decode_message_path, encode_message_path};
 
 pub const KEYS: &[Key] = registry::with_common_keys![
     names::SCRUB_KEY,

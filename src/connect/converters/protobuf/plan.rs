@@ -5,7 +5,7 @@
 use prost_reflect::{Cardinality, FieldDescriptor, Kind, MessageDescriptor};
 
 use super::known::{self, Logical};
-use super::{is_union, Options};
+use super::{Options, is_union};
 use crate::fault::{Converted, Fault};
 use crate::logical::{is_decimal, is_integer};
 use crate::nulls::Nulls;

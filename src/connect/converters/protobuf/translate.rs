@@ -3,13 +3,13 @@
 use prost_reflect::{Cardinality, FieldDescriptor, Kind, MessageDescriptor, OneofDescriptor};
 
 use super::known::{self, Logical};
-use super::{parameter, Options, UNION};
+use super::{Options, UNION, parameter};
 use crate::fault::Converted;
 use crate::registry::expansion::{self, Expansion};
 use crate::registry::names::PRECISION;
 use klamm_connect::{Field, Schema, Type};
-use klamm_schema::protobuf::logical::meta;
 use klamm_schema::protobuf::ProtobufSchema;
+use klamm_schema::protobuf::logical::meta;
 
 /// `written` has the options of the fields, which a resolved message lacks.
 pub fn translate(

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use base64::prelude::{Engine, BASE64_STANDARD};
+use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use http::{HeaderValue, StatusCode, Uri};
@@ -148,10 +148,10 @@ fn authorization(settings: &Settings) -> Result<Option<HeaderValue>, ConfigError
             return Err(ConfigError::new(
                 TOKEN,
                 format!("can't be combined with {key}"),
-            ))
+            ));
         }
         (Some((key, login)), _) if !login.contains(':') => {
-            return Err(ConfigError::new(key, "must be user:password"))
+            return Err(ConfigError::new(key, "must be user:password"));
         }
         (Some((key, login)), _) => (key, format!("Basic {}", BASE64_STANDARD.encode(login))),
         (None, Some(token)) => (TOKEN, format!("Bearer {}", token.trim())),
@@ -208,7 +208,7 @@ fn checked(server: &str, response: http::Response<Bytes>) -> Result<Response> {
     let cause = match response.success() {
         Ok(()) => return Ok(response),
         Err(RestError::Refused(code, _)) if ABOUT_THE_SCHEMA.contains(&code) => {
-            return Ok(response)
+            return Ok(response);
         }
         Err(refusal @ RestError::Refused(..)) => format!(": {refusal}"),
         Err(_) => String::new(),

@@ -3,7 +3,7 @@
 //! A recursive type is repeated within itself as often as the size allows, and then replaced by a [`cut`]. Only a value
 //! that reaches the cut is an error.
 
-use crate::fault::{Converted, Fault, DEPTH_MAX};
+use crate::fault::{Converted, DEPTH_MAX, Fault};
 use klamm_connect::{Schema, Type};
 
 /// How often a type may be repeated, and how many types the tree may then have. The first attempt that fits is used.

@@ -26,8 +26,8 @@ use klamm_serdes::{
 };
 
 pub use connection::refuse_password_in_url;
-pub(crate) use keys::with_common_keys;
 pub use keys::STRATEGIES;
+pub(crate) use keys::with_common_keys;
 /// A schema in one of the registry's formats.
 pub use klamm_serdes::Schema as Registered;
 

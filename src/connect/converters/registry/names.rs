@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use crate::fault::{shorten, Converted, Fault};
+use crate::fault::{Converted, Fault, shorten};
 use klamm_connect::Key;
 
 pub const SCRUB_KEY: Key = Key::boolean(

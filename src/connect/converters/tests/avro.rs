@@ -4,8 +4,8 @@ use super::random::Random;
 use super::server::Server;
 use super::*;
 use crate::{AvroEncoder, AvroOptions};
-use klamm_schema::avro::AvroSchema;
 use klamm_schema::AvroJson;
+use klamm_schema::avro::AvroSchema;
 
 /// What the converter reads of a record that another producer wrote, and that record.
 async fn read(server: &Server, schema: &str, json: &str) -> (Result<Data>, Vec<u8>) {
@@ -158,9 +158,11 @@ async fn unions_enums_and_fixed_types_are_read_and_written_again() {
     );
     let mut enhanced = server.converter("Avro;enhanced.avro.schema.support=true");
     let again = encode(&mut enhanced, &data).await.unwrap().unwrap();
-    assert!(server
-        .schema_of(&again)
-        .contains(r#""symbols":["OPEN","PAID"]"#));
+    assert!(
+        server
+            .schema_of(&again)
+            .contains(r#""symbols":["OPEN","PAID"]"#)
+    );
     assert_eq!(
         plain_json(&decode(&mut enhanced, again).await.unwrap()),
         expected.replace("Card", "shop.Card")
@@ -268,8 +270,10 @@ async fn a_recursive_type_is_read_to_a_depth() {
         plain_json(&round_trip(&mut server.converter("Avro"), &data).await),
         plain_json(&data)
     );
-    assert!(data_error(read(&server, schema, &list(33)).await.0)
-        .contains("a recursive type is nested more deeply"));
+    assert!(
+        data_error(read(&server, schema, &list(33)).await.0)
+            .contains("a recursive type is nested more deeply")
+    );
 }
 
 #[tokio::test]

@@ -52,7 +52,9 @@ async fn random_records_are_valid_and_come_back_with_their_schemas() {
     for seed in 0..300 {
         let mut random = Random::new(seed);
         let (data, decimals) = (random.record(), random.pick(&["base64", "numeric"]));
-        let description = format!("JsonSchema;ignore.default.for.nullables=true;json.fail.invalid.schema=true;decimal.format={decimals}");
+        let description = format!(
+            "JsonSchema;ignore.default.for.nullables=true;json.fail.invalid.schema=true;decimal.format={decimals}"
+        );
         let read = round_trip(&mut server.converter(&description), &data).await;
         assert_eq!(plain_json(&read), plain_json(&data), "seed {seed}");
         let (read, written) = (read.schema.unwrap(), data.schema.unwrap());
@@ -146,8 +148,10 @@ async fn a_recursive_schema_is_read_to_a_depth() {
         plain_json(&read(schema.clone(), &list(32)).await.unwrap()),
         list(32)
     );
-    assert!(data_error(read(schema, &list(33)).await)
-        .contains("a recursive type is nested more deeply"));
+    assert!(
+        data_error(read(schema, &list(33)).await)
+            .contains("a recursive type is nested more deeply")
+    );
 }
 
 #[tokio::test]

@@ -1,6 +1,6 @@
 //! What Java drops without an error is dropped here too, with one warning.
 
-use std::sync::mpsc::{channel, Receiver};
+use std::sync::mpsc::{Receiver, channel};
 
 use klamm_connect::Warnings;
 use klamm_schema::protobuf::ProtobufSchema;

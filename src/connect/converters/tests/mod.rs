@@ -17,7 +17,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::{write_json, Converter, Environment, LocalRegistry, Part};
+use crate::{Converter, Environment, LocalRegistry, Part, write_json};
 use klamm_connect::{
     Config, ConfigError, Data, Decimal, Directories, Error, ErrorKind, Field, Result, Sandbox,
     Schema, Struct, Type, Value,

@@ -9,7 +9,7 @@ use serde_json::json;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpListener;
 
-use super::{try_converter, TOPIC};
+use super::{TOPIC, try_converter};
 use crate::{Converter, LocalRegistry, Part};
 use klamm_connect::Result;
 use klamm_registry::{Answer, Registry, Request};

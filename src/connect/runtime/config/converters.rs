@@ -2,7 +2,7 @@
 
 use klamm_connect::config::with_prefix;
 use klamm_connect::{Config, ConfigError, Key, Plugin};
-use klamm_converters::{Converter, Environment, Part, CONVERTERS};
+use klamm_converters::{CONVERTERS, Converter, Environment, Part};
 
 use super::nulls::REPLACE;
 use super::plugins::collect;

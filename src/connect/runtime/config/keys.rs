@@ -63,17 +63,61 @@ pub static SINK: Plugin = Plugin::new(
     "a sink",
     &[
         Key::list(TOPICS, "The topics to read."),
-        Key::string(TOPICS_REGEX, "A regular expression for the names of the topics to read."),
-        Key::string(DEAD_LETTER_TOPIC, "The topic for records that can't be handled."),
-        Key::integer(DEAD_LETTER_REPLICAS, -1, i16::MAX as i64, "The replicas of that topic, if it has to be created. -1 is the cluster's default.").default("-1"),
-        Key::boolean("errors.deadletterqueue.context.headers.enable", "Whether dead letters get headers that describe the error.").default("false"),
+        Key::string(
+            TOPICS_REGEX,
+            "A regular expression for the names of the topics to read.",
+        ),
+        Key::string(
+            DEAD_LETTER_TOPIC,
+            "The topic for records that can't be handled.",
+        ),
+        Key::integer(
+            DEAD_LETTER_REPLICAS,
+            -1,
+            i16::MAX as i64,
+            "The replicas of that topic, if it has to be created. -1 is the cluster's default.",
+        )
+        .default("-1"),
+        Key::boolean(
+            "errors.deadletterqueue.context.headers.enable",
+            "Whether dead letters get headers that describe the error.",
+        )
+        .default("false"),
         Key::string(GROUP_ID, "The consumer group, in place of connect-NAME."),
-        Key::choice("consumer.override.auto.offset.reset", &["earliest", "latest", "none"], "Where to read a partition whose offset is missing or out of range."),
-        Key::choice("consumer.override.isolation.level", &["read_committed", "read_uncommitted"], "Whether the records of open and aborted transactions are read too.").default("read_committed"),
-        Key::integer("consumer.override.max.poll.records", 1, INT_MAX, "The most records that the connector gets at once.").default("2000"),
-        Key::integer("consumer.override.session.timeout.ms", 1_000, INT_MAX, "How long the partitions of a failed task wait for its successor. Ten seconds by default."),
-        Key::string("consumer.override.client.id", "The client id whose quotas apply."),
-        Key::boolean("consumer.override.enable.auto.commit", "Offsets are committed when the other system has the records.").default("false").only_default(),
+        Key::choice(
+            "consumer.override.auto.offset.reset",
+            &["earliest", "latest", "none"],
+            "Where to read a partition whose offset is missing or out of range.",
+        ),
+        Key::choice(
+            "consumer.override.isolation.level",
+            &["read_committed", "read_uncommitted"],
+            "Whether the records of open and aborted transactions are read too.",
+        )
+        .default("read_committed"),
+        Key::integer(
+            "consumer.override.max.poll.records",
+            1,
+            INT_MAX,
+            "The most records that the connector gets at once.",
+        )
+        .default("2000"),
+        Key::integer(
+            "consumer.override.session.timeout.ms",
+            1_000,
+            INT_MAX,
+            "How long the partitions of a failed task wait for its successor. Ten seconds by default.",
+        ),
+        Key::string(
+            "consumer.override.client.id",
+            "The client id whose quotas apply.",
+        ),
+        Key::boolean(
+            "consumer.override.enable.auto.commit",
+            "Offsets are committed when the other system has the records.",
+        )
+        .default("false")
+        .only_default(),
         Key::ignored("producer.override.compression.type"),
         client_override("producer.override.*"),
         client_override("consumer.override.*"),

@@ -22,7 +22,7 @@ use klamm_record::Codec;
 pub use converters::ConverterConfigs;
 pub use keys::{CLASS, NODE};
 pub use plugins::Plugins;
-pub use sink::{check_readable, SideTopicConfig, SinkConfig, StartPolicy, Topics};
+pub use sink::{SideTopicConfig, SinkConfig, StartPolicy, Topics, check_readable};
 pub use topic_creation::{TopicCreation, TopicTemplate};
 
 use crate::task::{Host, Owner};

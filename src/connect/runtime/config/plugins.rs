@@ -7,10 +7,10 @@ use klamm_model::TopicName;
 use klamm_transforms::Chain;
 
 use super::keys::{CLASS, COMMON, NAME, SINK, SOURCE};
-use super::unused::{is_tolerated, Unused};
+use super::unused::{Unused, is_tolerated};
 use super::{
-    converters, nulls, ConnectorConfig, ConverterConfigs, ErrorPolicy, Role, SinkConfig,
-    SourceConfig,
+    ConnectorConfig, ConverterConfigs, ErrorPolicy, Role, SinkConfig, SourceConfig, converters,
+    nulls,
 };
 
 /// The key in which most sources name their topic.

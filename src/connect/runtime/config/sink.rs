@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use klamm_connect::{ConfigError, Settings, SinkFactory};
-use klamm_model::{Isolation, TopicName, CONNECT_OFFSETS_TOPIC, CONNECT_TOPIC};
+use klamm_model::{CONNECT_OFFSETS_TOPIC, CONNECT_TOPIC, Isolation, TopicName};
 use klamm_transforms::Pattern;
 
 use super::keys::{GROUP_ID, TOPICS, TOPICS_REGEX};
-use super::{duration_if_set, TopicTemplate};
+use super::{TopicTemplate, duration_if_set};
 use crate::task::check_writable;
 
 pub struct SinkConfig {

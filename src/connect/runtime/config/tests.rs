@@ -210,11 +210,13 @@ fn keys_that_only_tune_java_are_accepted() {
     let harmless = "tasks.max.enforce=false config.action.reload=none producer.override.linger.ms=5 \
                     value.converter.schemas.enable=true key.converter=StringConverter key.converter.plugin.version=4";
     assert!(parse(SOURCE, harmless).is_ok() && parse(SINK, harmless).is_ok());
-    assert!(parse(
-        SOURCE,
-        "connector.class=ExactSource exactly.once.support=required"
-    )
-    .is_ok());
+    assert!(
+        parse(
+            SOURCE,
+            "connector.class=ExactSource exactly.once.support=required"
+        )
+        .is_ok()
+    );
 }
 
 #[test]
@@ -268,9 +270,10 @@ fn passwords_are_known_in_an_invalid_config() {
         KeyType::Password
     );
     assert_eq!(kind("consumer.override.group.id"), KeyType::String);
-    assert!(keys
-        .iter()
-        .any(|(name, _)| name == "value.converter.schemas.enable"));
+    assert!(
+        keys.iter()
+            .any(|(name, _)| name == "value.converter.schemas.enable")
+    );
 }
 
 #[test]
@@ -346,11 +349,13 @@ fn a_key_that_once_took_any_value_still_does() {
         "http.connect.timeout.ms=5s",
         "reporter.error.topic.key.format=avro",
     ] {
-        assert!(parse(keys)
-            .unwrap()
-            .warning
-            .unwrap()
-            .ends_with("the value is invalid"));
+        assert!(
+            parse(keys)
+                .unwrap()
+                .warning
+                .unwrap()
+                .ends_with("the value is invalid")
+        );
         assert!(parse(&format!("{keys} reporter.error.topic.name=e")).is_err());
     }
     assert_eq!(parse("http.connect.timeout.ms=5").unwrap().warning, None);
@@ -361,9 +366,11 @@ fn keys_that_java_ignores_in_their_place_are_accepted() {
     let warning = parse(SOURCE, "errors.deadletterqueue.topic.name=d")
         .unwrap()
         .warning;
-    assert!(warning
-        .unwrap()
-        .contains("only sinks have a dead letter topic"));
+    assert!(
+        warning
+            .unwrap()
+            .contains("only sinks have a dead letter topic")
+    );
     assert!(errors(SINK, "errors.deadletterqueue.topic=d").starts_with("errors."));
 
     let login =
@@ -372,9 +379,11 @@ fn keys_that_java_ignores_in_their_place_are_accepted() {
     let config = config(&format!("{SOURCE} {login}"));
     let shown = crate::secrets::Passwords(plugins("").keys(&config)).hide(&config);
     assert!(!format!("{shown:?}").contains("s3cret"));
-    assert!(parse(
-        SOURCE,
-        "key.converter=AvroConverter key.converter.schema.registry.ssl.typo=x"
-    )
-    .is_err());
+    assert!(
+        parse(
+            SOURCE,
+            "key.converter=AvroConverter key.converter.schema.registry.ssl.typo=x"
+        )
+        .is_err()
+    );
 }

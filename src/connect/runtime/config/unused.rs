@@ -138,7 +138,9 @@ impl Unused {
             Unused::Misplaced => Some("only a Java worker's own properties can set this"),
             Unused::NoReports => Some("this connector writes no reports"),
             Unused::OtherCluster => Some("tasks always use this cluster"),
-Unused::NoDeadLetters => Some("only sinks have a dead letter topic (errors.log.enable logs the failed records of a source)"),
+            Unused::NoDeadLetters => Some(
+                "only sinks have a dead letter topic (errors.log.enable logs the failed records of a source)",
+            ),
         }
     }
 }

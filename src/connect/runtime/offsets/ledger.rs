@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, HashMap};
 use klamm_connect::{Error, Result, SourceOffsets};
 use klamm_model::{Offset, Outcome};
 
-use super::stored::{key_prefix, ClaimValue, StoredOffset, Subject};
+use super::stored::{ClaimValue, StoredOffset, Subject, key_prefix};
 
 pub struct Ledger {
     prefix: Vec<u8>,
@@ -171,8 +171,10 @@ mod tests {
     fn keys_are_those_of_kafka_connect() {
         let partition = serde_json::from_str(r#"{"file":"a"}"#).unwrap();
         assert_eq!(StoredOffset::new("logs", &partition, None).key, KEY);
-        assert!(StoredOffset::new("a \"b\"\n", &partition, None)
-            .key
-            .starts_with(&key_prefix("a \"b\"\n")));
+        assert!(
+            StoredOffset::new("a \"b\"\n", &partition, None)
+                .key
+                .starts_with(&key_prefix("a \"b\"\n"))
+        );
     }
 }

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use klamm_connect::{Error, Properties, Result, SourceFactory};
 
-pub use claim::{take_over, Claim};
+pub use claim::{Claim, take_over};
 pub use stored::StoredOffset;
 
 use crate::config::{ConnectorConfig, Role};

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use klamm_client::replay::{Replay, Until};
 use klamm_client::{Client, ConsumerConfig, FetchedBatch, OffsetReset, StartAt};
 use klamm_connect::{Error, Result};
-use klamm_model::{Offset, Outcome, CONNECT_OFFSETS_TOPIC as TOPIC};
+use klamm_model::{CONNECT_OFFSETS_TOPIC as TOPIC, Offset, Outcome};
 
 use super::ledger::Ledger;
 use crate::task::client_error;

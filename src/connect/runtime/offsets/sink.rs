@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use serde_json::Value;
-use tokio::time::{sleep, Instant};
+use tokio::time::{Instant, sleep};
 
 use klamm_client::{Admin, GroupOffsets};
 use klamm_connect::{Error, Properties, Result, TaskContext, TopicPartition};
@@ -12,7 +12,7 @@ use klamm_model::{Offset, Operation, Resource};
 
 use super::Entry;
 use crate::config::{ConnectorConfig, SinkConfig};
-use crate::task::{client_error, task_of_member, Host, Owner, Rights};
+use crate::task::{Host, Owner, Rights, client_error, task_of_member};
 use crate::thread::Job;
 
 const TOPIC: &str = "kafka_topic";

@@ -18,9 +18,9 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use super::{internal_error, not_found};
-use crate::state::{Connector, State};
-use crate::thread::{lower_priority, Job, Work};
 use crate::Worker;
+use crate::state::{Connector, State};
+use crate::thread::{Job, Work, lower_priority};
 use klamm_model::Operation::{Alter, DescribeConfigs, Write};
 use klamm_model::{Authorization, Caller, ErrorCode, Operation, Resource};
 use klamm_security::audit::ChangeEvent;

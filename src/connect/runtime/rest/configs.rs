@@ -3,23 +3,23 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::http::header::LOCATION;
-use axum::http::StatusCode;
-use axum::response::IntoResponse;
 use axum::Json;
-use percent_encoding::{utf8_percent_encode, AsciiSet, NON_ALPHANUMERIC};
+use axum::http::StatusCode;
+use axum::http::header::LOCATION;
+use axum::response::IntoResponse;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::json;
 
 use super::body::{self, Entries, NewConnector};
 use super::call::{event, no_connector};
-use super::{bad_request, conflict, ok, Answer, Call};
+use super::{Answer, Call, bad_request, conflict, ok};
+use crate::Worker;
 use crate::config::NODE;
 use crate::limits::{CONFIG_BYTES_MAX, CONFIG_KEYS_MAX, NAME_BYTES_MAX, TRANSFORMS_MAX};
 use crate::state::{Connector, Definition, Kind, Pin, State, Target};
 use crate::task::Owner;
-use crate::Worker;
 use klamm_connect::{Config, ConfigError, Direction};
-use klamm_model::{join, BrokerId};
+use klamm_model::{BrokerId, join};
 use klamm_web::HttpError;
 
 /// How long the first connector waits for the other nodes to find the new topic, so that its tasks spread over all.

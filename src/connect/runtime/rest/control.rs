@@ -3,14 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::Json;
 use axum::http::StatusCode;
 use axum::response::IntoResponse;
-use axum::Json;
 use serde_json::json;
 use tokio::time::timeout;
 
 use super::call::{event, no_connector};
-use super::{not_found, Answer, Call};
+use super::{Answer, Call, not_found};
 use crate::offsets;
 use crate::state::{Activity, Connector, Kind, State, Target, TaskId};
 use klamm_security::audit::ChangeEvent;

@@ -32,13 +32,13 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{any, get};
 use axum::{Extension, Json};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use tokio::sync::{Semaphore, SetOnce};
 use tokio::task::spawn_local;
 use tokio::time::timeout;
 
-use crate::store::StoreError;
 use crate::Worker;
+use crate::store::StoreError;
 use call::Call;
 use klamm_model::Caller;
 use klamm_services::{NodeHandle, Setup};

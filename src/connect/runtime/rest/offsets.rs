@@ -5,7 +5,7 @@ use serde_json::json;
 
 use super::call::{event, no_connector};
 use super::configs::invalid;
-use super::{bad_request, body, conflict, internal_error, ok, Answer, Call};
+use super::{Answer, Call, bad_request, body, conflict, internal_error, ok};
 use crate::config::ConnectorConfig;
 use crate::offsets::{self, Entry};
 use crate::secrets::Redactor;

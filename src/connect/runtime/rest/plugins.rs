@@ -2,10 +2,10 @@
 
 use std::collections::HashSet;
 
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 use super::body::{self, Entries};
-use super::{bad_request, not_found, ok, Answer, Call, VERSION};
+use super::{Answer, Call, VERSION, bad_request, not_found, ok};
 use crate::config::CLASS;
 use crate::secrets::declaration;
 use klamm_connect::{Config, ConfigError, Connector, Direction, Key, KeyType, Plugin, Usage};

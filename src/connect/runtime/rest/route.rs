@@ -3,7 +3,7 @@
 use axum::http::{Method, StatusCode};
 use percent_encoding::percent_decode_str;
 
-use super::{not_found, Answer, Call};
+use super::{Answer, Call, not_found};
 use crate::state::{Target, TaskId};
 use klamm_web::HttpError;
 
@@ -64,8 +64,10 @@ impl Call<'_> {
             (
                 _,
                 []
-                | ["config" | "status" | "pause" | "resume" | "stop" | "restart" | "tasks" | "topics"
-                | "offsets"]
+                | [
+                    "config" | "status" | "pause" | "resume" | "stop" | "restart" | "tasks"
+                    | "topics" | "offsets",
+                ]
                 | ["topics", "reset"]
                 | ["tasks", _, "status" | "restart"],
             ) => Err(wrong_method()),

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 use super::call::no_connector;
-use super::{not_found, ok, Answer, Call, VERSION};
+use super::{Answer, Call, VERSION, not_found, ok};
 use crate::state::{Connector, State, Status, TaskId};
 use klamm_web::HttpError;
 

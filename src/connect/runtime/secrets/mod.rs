@@ -14,7 +14,7 @@ mod tests;
 
 use klamm_connect::{Config, ConfigError, Error, ErrorKind};
 
-pub use passwords::{declaration, Passwords};
+pub use passwords::{Passwords, declaration};
 pub use placeholders::Providers;
 
 /// What is shown in place of a password, as in Kafka's logs.

@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use super::{paths, placeholders, HIDDEN};
+use super::{HIDDEN, paths, placeholders};
 use klamm_connect::{Config, ConfigError, Key, KeyType, Usage};
 
 /// Parts of names that suggest a secret, without punctuation.

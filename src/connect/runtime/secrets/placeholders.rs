@@ -122,7 +122,9 @@ impl Providers {
             None => name == rule,
         };
         if !self.variables.iter().any(allows) {
-            return Err(format!("the variable {name} isn't allowed; see connect.secret_variables in the node's config"));
+            return Err(format!(
+                "the variable {name} isn't allowed; see connect.secret_variables in the node's config"
+            ));
         }
         std::env::var(name).map_err(|_| format!("the variable {name} isn't set, or isn't UTF-8"))
     }

@@ -128,12 +128,16 @@ fn hidden_passwords_are_restored_unless_they_would_go_elsewhere() {
             )
         );
     }
-    assert!(restore(&[("login", "pw"), ("url", "x://u:[hidden]@other")])
-        .unwrap_err()
-        .starts_with("url: send the password"));
-    assert!(restore(&[("copy", HIDDEN)])
-        .unwrap_err()
-        .starts_with("copy: send the password"));
+    assert!(
+        restore(&[("login", "pw"), ("url", "x://u:[hidden]@other")])
+            .unwrap_err()
+            .starts_with("url: send the password")
+    );
+    assert!(
+        restore(&[("copy", HIDDEN)])
+            .unwrap_err()
+            .starts_with("copy: send the password")
+    );
 }
 
 #[test]

@@ -75,7 +75,9 @@ impl State {
                 "A cluster can have at most {CONNECTORS_MAX} connectors"
             ))
         } else if other_tasks + tasks > TASKS_MAX {
-            Err(format!("A cluster can have at most {TASKS_MAX} tasks, and the other connectors have {other_tasks}"))
+            Err(format!(
+                "A cluster can have at most {TASKS_MAX} tasks, and the other connectors have {other_tasks}"
+            ))
         } else {
             Ok(())
         }

@@ -31,7 +31,7 @@ use klamm_model::{BrokerId, Incarnation, Timestamp};
 
 pub use changes::{Definition, Pin};
 pub use placement::{Membership, Order, Report, Reports};
-pub use records::{restored_connector, Record};
+pub use records::{Record, restored_connector};
 pub use status::Status;
 
 /// What the records of the topic add up to. Clones share the large parts.

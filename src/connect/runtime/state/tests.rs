@@ -221,9 +221,11 @@ fn the_limits_are_enforced_and_the_largest_move_fits_into_one_append() {
         });
         outcome
     };
-    assert!(define("a", TASKS_PER_CONNECTOR_MAX + 1)
-        .unwrap_err()
-        .contains("tasks.max"));
+    assert!(
+        define("a", TASKS_PER_CONNECTOR_MAX + 1)
+            .unwrap_err()
+            .contains("tasks.max")
+    );
     for number in 0..10 {
         define(&format!("{number}{}", "\"".repeat(199)), TASKS_MAX / 10).unwrap();
     }

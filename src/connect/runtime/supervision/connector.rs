@@ -6,15 +6,15 @@ use std::time::Duration;
 
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use tokio::sync::watch;
-use tokio::task::{spawn_local, JoinHandle};
+use tokio::task::{JoinHandle, spawn_local};
 use tokio::time::sleep;
 
-use super::task::TaskActor;
 use super::Orders;
-use crate::state::TaskId;
+use super::task::TaskActor;
 use crate::Worker;
+use crate::state::TaskId;
 use klamm_actors::service::guarded;
-use klamm_actors::status::{gauge, ActorStatus, Gauges, Kind};
+use klamm_actors::status::{ActorStatus, Gauges, Kind, gauge};
 
 const RESTART_DELAY: Duration = Duration::from_millis(100);
 

@@ -7,8 +7,8 @@ use tokio::sync::watch;
 
 use crate::limits::{TOPICS_MAX, TRACE_BYTES_MAX};
 use crate::state::{Activity, Report, Reports, State, TaskId, Warning};
-use klamm_actors::status::{values_in_words, Gauges};
-use klamm_model::{lock, truncated, Timestamp};
+use klamm_actors::status::{Gauges, values_in_words};
+use klamm_model::{Timestamp, lock, truncated};
 
 /// The least time between two warnings in a task's status, since each is written to Connect's topic.
 const WARNING_INTERVAL_MS: i64 = 5_000;
@@ -146,9 +146,5 @@ impl Gauges for LocalTask {
 fn shortened(text: &str) -> String {
     let (kept, rest) = text.split_at(truncated(text, TRACE_BYTES_MAX).len());
     let kept = kept.replace(|it: char| it.is_control() && it != '\n', " ");
-    if rest.is_empty() {
-        kept
-    } else {
-        kept + "…"
-    }
+    if rest.is_empty() { kept } else { kept + "…" }
 }

@@ -12,12 +12,12 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::{sleep, Instant};
+use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
+use crate::Worker;
 use crate::state::{Order, State};
 use crate::store::StoreError;
-use crate::Worker;
 use connector::ConnectorActor;
 
 pub use local::LocalTasks;

@@ -5,16 +5,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::watch;
-use tokio::time::{sleep, timeout, Instant};
+use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use super::local::LocalTask;
 use super::Orders;
+use super::local::LocalTask;
+use crate::Worker;
 use crate::secrets::Redactor;
 use crate::state::{Activity, Order, TaskId};
 use crate::task::{self, Observer, Task};
-use crate::thread::{lower_priority, Job};
-use crate::Worker;
+use crate::thread::{Job, lower_priority};
 use klamm_actors::service::guarded;
 use klamm_actors::status::{ActorStatus, Kind, Registration};
 use klamm_connect::{Error, ErrorKind, Result};

@@ -5,11 +5,11 @@ use std::fmt::Display;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use tokio::time::{sleep, Instant};
+use tokio::time::{Instant, sleep};
 
 use klamm_client::{ClientError, ProduceError, TransactionError};
 use klamm_connect::{Error, ErrorKind, Result};
-use klamm_model::{lock, Backoff, ErrorCode};
+use klamm_model::{Backoff, ErrorCode, lock};
 
 use super::Observer;
 use crate::config::ErrorPolicy;

@@ -11,7 +11,7 @@ use tokio::sync::watch;
 
 use klamm_api::ApiContext;
 use klamm_client::{Client, ClientConfig};
-use klamm_connect::{async_trait, Error, Result, Sandbox};
+use klamm_connect::{Error, Result, Sandbox, async_trait};
 use klamm_converters::{Environment, LocalRegistry};
 use klamm_engine::metadata::MetadataImage;
 use klamm_model::{Caller, TopicId};

@@ -14,11 +14,11 @@ use klamm_api::Session;
 use klamm_connect::{Error, Result};
 use klamm_engine::metadata::MetadataImage;
 use klamm_model::{
-    lock, Authentication, Caller, Operation, Principal, Refusal, Resource, ResourceType,
+    Authentication, Caller, Operation, Principal, Refusal, Resource, ResourceType, lock,
 };
 use klamm_protocol::Encoding;
-use klamm_security::authentication::{Identity, ListenerSettings};
 use klamm_security::Guard;
+use klamm_security::authentication::{Identity, ListenerSettings};
 use klamm_services::Broker;
 
 use super::Host;

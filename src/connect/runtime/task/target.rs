@@ -11,8 +11,8 @@ use klamm_connect::{Error, Result};
 use klamm_engine::metadata::internal_topics::InternalTopic;
 use klamm_engine::metadata::{TimestampType, Topic, TopicConfig};
 use klamm_model::{ErrorCode, Operation, Resource, Timestamp, TopicName};
-use klamm_protocol::create_topics::{CreatableTopic, CreatableTopicConfig, Request};
 use klamm_protocol::ApiKey;
+use klamm_protocol::create_topics::{CreatableTopic, CreatableTopicConfig, Request};
 use klamm_record::{
     Batch, BatchBuilder, BatchHeader, Codec, KeyRule, Limits, ProducerStamp, RecordError,
     TimestampRule,

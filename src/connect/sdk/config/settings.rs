@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use super::{with_prefix, Config, Plugin};
+use super::{Config, Plugin, with_prefix};
 
 /// The values of a plugin's keys, with defaults. `Debug` shows none of them.
 ///

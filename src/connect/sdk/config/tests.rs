@@ -70,8 +70,10 @@ fn each_error_names_its_key_and_the_allowed_values() {
 
 #[test]
 fn a_class_has_short_names() {
-    assert!([PLUGIN.class, "LinesSourceConnector", "LinesSource"]
-        .iter()
-        .all(|name| PLUGIN.is_named(name)));
+    assert!(
+        [PLUGIN.class, "LinesSourceConnector", "LinesSource"]
+            .iter()
+            .all(|name| PLUGIN.is_named(name))
+    );
     assert!(!PLUGIN.is_named("com.example.LinesSourceConnector"));
 }

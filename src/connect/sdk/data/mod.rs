@@ -8,7 +8,7 @@ mod schema;
 mod value;
 
 pub use decimal::Decimal;
-pub use schema::{logical, Field, Schema, Type};
+pub use schema::{Field, Schema, Type, logical};
 pub use value::{Struct, Value};
 
 /// An immutable string. Clones and slices share its buffer.

@@ -1,8 +1,8 @@
 //! The two texts of a value: Java's `toString`, and the one that Kafka Connect writes into headers.
 
-use base64::prelude::{Engine, BASE64_STANDARD};
-use jiff::civil::{date, DateTime};
+use base64::prelude::{BASE64_STANDARD, Engine};
 use jiff::SignedDuration;
+use jiff::civil::{DateTime, date};
 
 use super::{decimal_text, write_f32, write_f64};
 use crate::{Error, Result, Value};

@@ -2,7 +2,7 @@
 
 use std::fmt::Debug;
 
-use crate::{async_trait, Result};
+use crate::{Result, async_trait};
 
 /// Requests with its keys must go only to its endpoint, or a connector's user could read the token.
 #[async_trait]

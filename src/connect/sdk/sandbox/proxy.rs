@@ -1,6 +1,6 @@
 //! [`Proxy`]: an HTTP proxy, which forwards plain requests and tunnels encrypted ones.
 
-use base64::prelude::{Engine, BASE64_STANDARD};
+use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
 use http::header::{HOST, PROXY_AUTHORIZATION};
 use http::{HeaderValue, Request, Uri};

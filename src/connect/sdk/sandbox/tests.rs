@@ -136,10 +136,12 @@ async fn only_allowed_hosts_are_dialled() {
             .clone()
             .dialing([rule.parse().unwrap()].into_iter().collect())
     };
-    assert!(allowing("127.0.0.1")
-        .connect("localhost", port)
-        .await
-        .is_ok());
+    assert!(
+        allowing("127.0.0.1")
+            .connect("localhost", port)
+            .await
+            .is_ok()
+    );
     let refusal = allowing("127.0.0.2")
         .connect("localhost", port)
         .await

@@ -3,7 +3,7 @@
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use super::calendar::{Date, MILLIS_PER_DAY};
-use super::{DateFormat, Item, ERAS, HALVES_OF_DAY, MONTHS, SHORT_NAME_LENGTH, WEEKDAYS};
+use super::{DateFormat, ERAS, HALVES_OF_DAY, Item, MONTHS, SHORT_NAME_LENGTH, WEEKDAYS};
 
 /// A year of two digits is at most this many years ago, and less than the rest of a century ahead.
 const YEARS_BACK: i64 = 80;

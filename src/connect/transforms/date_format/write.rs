@@ -2,8 +2,8 @@
 
 use std::fmt::Write;
 
-use super::calendar::{day_of_year, weekday, Date, MILLIS_PER_DAY};
-use super::{DateFormat, Item, ERAS, HALVES_OF_DAY, MONTHS, SHORT_NAME_LENGTH, WEEKDAYS};
+use super::calendar::{Date, MILLIS_PER_DAY, day_of_year, weekday};
+use super::{DateFormat, ERAS, HALVES_OF_DAY, Item, MONTHS, SHORT_NAME_LENGTH, WEEKDAYS};
 
 impl DateFormat {
     pub fn write(&self, millis: i64) -> String {

@@ -154,7 +154,7 @@ impl EventRouter {
                 return Err(wrong_type(
                     column,
                     "one of Debezium's timestamps without a zone",
-                ))
+                ));
             }
         };
         Ok(value.as_i64().map(|it| it / per_ms))
@@ -240,7 +240,7 @@ impl Transform for EventRouter {
         match change.value.get("op").and_then(Value::as_str) {
             Some("d" | "t") => {}
             Some("u") if self.fails_at_update => {
-                return Err(Error::data("a row of the outbox has been updated"))
+                return Err(Error::data("a row of the outbox has been updated"));
             }
             Some("u") => {
                 (self.warnings.about(&record.topic)).report("updates of the outbox make no events")
@@ -254,7 +254,7 @@ impl Transform for EventRouter {
                             "{error}; if {} isn't an outbox, leave it out with a predicate",
                             record.topic
                         ))
-                    })
+                    });
             }
         }
         Ok(Verdict::Drop)

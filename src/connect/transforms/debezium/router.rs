@@ -6,9 +6,9 @@ use klamm_connect::{
     ConfigError, Data, Field, Key, Record, Result, Schema, Settings, Struct, Text, Type, Value,
 };
 
-use super::{is_envelope, ENVELOPE_SUFFIX, ROWS};
+use super::{ENVELOPE_SUFFIX, ROWS, is_envelope};
 use crate::cache::Cache;
-use crate::fields::structs::{self, optional_like, Nulls};
+use crate::fields::structs::{self, Nulls, optional_like};
 use crate::pattern::Substitution;
 use crate::transform::{Transform, Verdict};
 
@@ -83,7 +83,7 @@ impl LogicalRouter {
                 return Err(ConfigError::new(
                     "key.field.replacement",
                     "key.field.regex requires this key",
-                ))
+                ));
             }
             _ => Some(Substitution::from_keys(
                 settings,

@@ -1,12 +1,12 @@
 //! [`TimezoneConverter`]: writes an event's zoned times with another offset, and reads its other timestamps as local times there.
 
+use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::fmt::temporal::DateTimeParser;
 use jiff::tz::{AmbiguousOffset, Offset, TimeZone};
-use jiff::Timestamp;
 use klamm_connect::{ConfigError, Error, Key, Record, Result, Settings, Value};
 
-use super::{is_envelope, ROWS};
+use super::{ROWS, is_envelope};
 use crate::transform::{Transform, Verdict};
 
 const ZONE: &str = "converted.timezone";

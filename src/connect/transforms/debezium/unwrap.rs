@@ -7,7 +7,7 @@ use klamm_connect::{
     Value,
 };
 
-use super::{is_envelope, ROWS};
+use super::{ROWS, is_envelope};
 use crate::cache::Cache;
 use crate::fields::structs::{self, Nulls};
 use crate::transform::{Transform, Verdict};
@@ -231,7 +231,7 @@ fn route(record: &mut Record, row: &Value, column: &str) -> Result<()> {
         _ => {
             return Err(Error::data(format!(
                 "route.by.field: the row has no string named {column}"
-            )))
+            )));
         }
     }
     Ok(())

@@ -4,12 +4,12 @@ use std::mem::take;
 
 use indexmap::IndexMap;
 use klamm_connect::{
-    java, ConfigError, Data, Error, Field, Key, Record, Result, Schema, Settings, Text, Type, Value,
+    ConfigError, Data, Error, Field, Key, Record, Result, Schema, Settings, Text, Type, Value, java,
 };
 
-use super::maps::{in_hash_order, Object};
-use super::structs::{self, optional_like, Nulls};
-use super::{in_field, numbers, PartTransform};
+use super::maps::{Object, in_hash_order};
+use super::structs::{self, Nulls, optional_like};
+use super::{PartTransform, in_field, numbers};
 use crate::cache::Cache;
 
 const TARGETS: [Type; 8] = [
@@ -41,13 +41,13 @@ impl Cast {
                     return Ok(Box::new(CastWhole {
                         target: target(item)?,
                         schemas: Cache::default(),
-                    }))
+                    }));
                 }
                 None => {
                     return Err(ConfigError::new(
                         "spec",
                         "must be one type, or a list of field:type",
-                    ))
+                    ));
                 }
             }
         }

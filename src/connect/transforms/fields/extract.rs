@@ -3,7 +3,7 @@
 use klamm_connect::{ConfigError, Data, Key, Record, Result, Schema, Settings, Value};
 
 use super::structs::{self, Nulls};
-use super::{maps, PartTransform};
+use super::{PartTransform, maps};
 
 pub struct ExtractField {
     /// The names from the outside in. Never empty.

@@ -7,7 +7,7 @@ use klamm_connect::{
 };
 
 use super::structs::{self, Nulls};
-use super::{maps, PartTransform};
+use super::{PartTransform, maps};
 use crate::cache::Cache;
 
 /// Each nested field repeats the names of its parents, so a small record could fill the memory.
@@ -135,7 +135,7 @@ impl Flattener<'_> {
                 Type::Map(..) => {
                     return Err(Error::data(format!(
                         "field {name}: can't flatten a map that has a schema"
-                    )))
+                    )));
                 }
                 _ => flat.push(Field { name, schema }),
             }

@@ -6,9 +6,9 @@ use klamm_connect::{
     ConfigError, Data, Header, Key, Record, Result, Schema, Settings, Struct, Text, Value,
 };
 
+use super::PartTransform;
 use super::maps::Object;
 use super::structs::{self, Nulls, Selection};
-use super::PartTransform;
 use crate::cache::Cache;
 
 pub struct HeaderFrom {

@@ -2,8 +2,8 @@
 
 use klamm_connect::{ConfigError, Data, Field, Key, Record, Result, Schema, Settings, Text, Value};
 
-use super::structs::Nulls;
 use super::PartTransform;
+use super::structs::Nulls;
 use crate::cache::Cache;
 
 pub struct HoistField {

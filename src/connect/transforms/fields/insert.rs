@@ -5,9 +5,9 @@ use klamm_connect::{
     Value,
 };
 
+use super::PartTransform;
 use super::maps::Object;
 use super::structs::{self, Nulls};
-use super::PartTransform;
 use crate::cache::Cache;
 
 pub struct InsertField {
@@ -100,7 +100,7 @@ impl Content {
                 None => {
                     return Err(Error::data(
                         "offset.field needs a sink, since a source's record has no offset",
-                    ))
+                    ));
                 }
             },
             Content::Timestamp => record.timestamp.map(Value::Timestamp).into(),

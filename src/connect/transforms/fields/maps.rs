@@ -2,7 +2,7 @@
 
 use std::mem::take;
 
-use klamm_connect::{java, Data, Error, Result, Text, Value};
+use klamm_connect::{Data, Error, Result, Text, Value, java};
 
 /// Java's transforms return a `HashMap`, whose order decides the bytes of a key, and so its partition. To keep records in
 /// their partitions, an object's entries end up in that order.

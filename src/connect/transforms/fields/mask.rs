@@ -4,9 +4,9 @@ use klamm_connect::{
     ConfigError, Data, Decimal, Error, Key, Record, Result, Settings, Struct, Text, Type, Value,
 };
 
-use super::maps::{in_hash_order, Object};
+use super::maps::{Object, in_hash_order};
 use super::structs::{self, Nulls};
-use super::{in_field, names, numbers, PartTransform};
+use super::{PartTransform, in_field, names, numbers};
 
 pub struct MaskField {
     fields: Vec<Text>,

@@ -4,8 +4,8 @@ use klamm_connect::{
     ConfigError, Data, Error, Key, Record, Result, Schema, Settings, Text, Type, Value,
 };
 
-use super::structs::{not_a_struct, Nulls};
 use super::PartTransform;
+use super::structs::{Nulls, not_a_struct};
 use crate::cache::Cache;
 
 pub struct SetSchemaMetadata {

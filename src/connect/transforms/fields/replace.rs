@@ -6,9 +6,9 @@ use klamm_connect::{
     ConfigError, Data, Field, Key, Losses, Record, Result, Schema, Settings, Text, Value, Warnings,
 };
 
+use super::PartTransform;
 use super::maps::{self, Object};
 use super::structs::{self, Nulls, Selection};
-use super::PartTransform;
 use crate::cache::Cache;
 
 pub struct ReplaceField {

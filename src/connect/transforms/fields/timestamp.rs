@@ -3,12 +3,12 @@
 use std::mem::take;
 
 use klamm_connect::{
-    logical, ConfigError, Data, Error, Key, Record, Result, Schema, Settings, Text, Type, Value,
+    ConfigError, Data, Error, Key, Record, Result, Schema, Settings, Text, Type, Value, logical,
 };
 
 use super::maps::Object;
-use super::structs::{self, optional_like, Nulls};
-use super::{in_field, PartTransform};
+use super::structs::{self, Nulls, optional_like};
+use super::{PartTransform, in_field};
 use crate::cache::Cache;
 use crate::date_format::{DateFormat, MILLIS_PER_DAY};
 
@@ -187,7 +187,7 @@ impl Conversion {
                 None => {
                     return Err(Error::data(
                         "reading a timestamp from text requires the key format",
-                    ))
+                    ));
                 }
             },
             Value::Int64(units) => saturate(i128::from(units) * self.unit_nanos / NANOS_PER_MILLI),

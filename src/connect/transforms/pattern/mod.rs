@@ -5,7 +5,7 @@ mod translation;
 use fancy_regex::{Regex, RegexBuilder};
 use klamm_connect::{ConfigError, Error, Result, Settings, Text};
 
-use translation::{translate, Translation};
+use translation::{Translation, translate};
 
 /// Limits the memory of a compiled pattern.
 const COMPILED_BYTES_MAX: usize = 1 << 20;

@@ -160,7 +160,7 @@ impl<'a> Translator<'a> {
             c @ ('*' | '+' | '?' | '{') => {
                 return Err(format!(
                     r"a {c} has nothing to repeat; \{c} is the character"
-                ))
+                ));
             }
             c => match self.char_or_escape(c)? {
                 Escape::Class(class) => self.out.push_str(&class),
@@ -222,7 +222,9 @@ impl<'a> Translator<'a> {
             let is_valid = name.starts_with(|c: char| c.is_ascii_alphabetic())
                 && name.chars().all(|c| c.is_ascii_alphanumeric());
             if !is_valid || self.groups.contains(&Some(name.into())) {
-                return Err(format!("the name of the group {name} must be unique, and a letter followed by letters or digits"));
+                return Err(format!(
+                    "the name of the group {name} must be unique, and a letter followed by letters or digits"
+                ));
             }
             self.groups.push(Some(name.into()));
         } else if self.rest.starts_with('?') {

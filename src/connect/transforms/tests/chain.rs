@@ -4,7 +4,7 @@ use klamm_connect::{
     Config, Data, ErrorKind, Field, Record, Schema, Struct, Type, Value, Warnings,
 };
 
-use crate::{keys, owns, Chain, Pattern};
+use crate::{Chain, Pattern, keys, owns};
 
 /// From lines of `key=value`.
 fn config(text: &str) -> Config {

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::process::{Command, Stdio};
 
 use klamm_connect::{Config, Header, Origin, Record, TopicPartition};
-use serde_json::{json, Value as Json};
+use serde_json::{Value as Json, json};
 
 use super::notation::{read_data, write_data};
 use crate::{Chain, PREDICATES, TRANSFORMS};
@@ -33,12 +33,13 @@ fn has_kafkas_classes_and_keys() {
     let ours = kafkas.map(|it| {
         (
             it.class,
-            json!(it
-                .keys
-                .iter()
-                .map(|key| key.name)
-                .filter(|it| !["blacklist", "whitelist"].contains(it))
-                .collect::<BTreeSet<_>>()),
+            json!(
+                it.keys
+                    .iter()
+                    .map(|key| key.name)
+                    .filter(|it| !["blacklist", "whitelist"].contains(it))
+                    .collect::<BTreeSet<_>>()
+            ),
         )
     });
     assert_eq!(ours.collect::<Json>(), java);

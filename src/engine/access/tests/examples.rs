@@ -1,8 +1,8 @@
 //! One example for each rule.
 
 use super::*;
-use klamm_model::{AclFilter, PatternFilter, ACL_TEXT_BYTES_MAX};
 use Operation::{Describe, Read, Write};
+use klamm_model::{ACL_TEXT_BYTES_MAX, AclFilter, PatternFilter};
 
 fn decide<'a>(
     access: &'a Access,

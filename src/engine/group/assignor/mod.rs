@@ -9,8 +9,8 @@ mod uniform;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::consumer::Partitions;
 use super::MemberId;
+use super::consumer::Partitions;
 use klamm_model::TopicId;
 
 /// The input of an assignor.

@@ -10,8 +10,8 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::{GroupAssignment, GroupSpec, MemberSpec};
-use crate::group::consumer::Partitions;
 use crate::group::MemberId;
+use crate::group::consumer::Partitions;
 use klamm_model::TopicId;
 
 /// A member's position in the order of member ids.

@@ -24,7 +24,7 @@ use super::stored::{ClassicMember, MemberMetadata, MemberState};
 use super::{ConsumerMember, ConsumerState, Partitions};
 use crate::metadata::MetadataImage;
 use klamm_model::{ErrorCode, Refusal};
-use klamm_wire::consumer_protocol::{encode_assignment, Subscription, CONSUMER};
+use klamm_wire::consumer_protocol::{CONSUMER, Subscription, encode_assignment};
 
 /// The member's session timeout, in milliseconds.
 pub(super) fn session_ms(member: &ConsumerMember, timing: Timing) -> i64 {

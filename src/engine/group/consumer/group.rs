@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use super::super::context::{after, write_error, Context, Timer};
+use super::super::context::{Context, Timer, after, write_error};
 use super::super::shard::Purpose;
 use super::super::{
     Answer, GroupId, GroupRecord, JoinAnswer, LeaveAnswer, MemberId, Request, SyncAnswer,
@@ -13,11 +13,11 @@ use super::super::{
 use super::draft::{Draft, Moment};
 use super::messages::JOIN_EPOCH;
 use super::migration::{downgrade, downgrade_if_due};
-use super::settings::{Timing, TIME_OUT_RETRY_MS, WAITING_MAX};
+use super::settings::{TIME_OUT_RETRY_MS, Timing, WAITING_MAX};
 use super::stored::MemberState;
 use super::target::retarget;
 use super::viewer::Viewers;
-use super::{classic_members, heartbeat, membership, streams, ConsumerState, Viewer};
+use super::{ConsumerState, Viewer, classic_members, heartbeat, membership, streams};
 use crate::group::GroupProtocol;
 use crate::metadata::MetadataImage;
 use klamm_model::{ErrorCode, Now, Uptime};

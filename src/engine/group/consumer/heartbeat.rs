@@ -7,16 +7,16 @@ use std::sync::Arc;
 use super::super::assignor::Assignor;
 use super::super::settings::{METADATA_BYTES_MAX, NAME_BYTES_MAX};
 use super::super::{Answer, MemberId};
+use super::CurrentAssignment;
 use super::draft::{Draft, Moment};
 use super::group::{Outcome, Pace, Wait};
 use super::membership::{admit, leave};
 use super::messages::{ConsumerHeartbeatAnswer, ConsumerHeartbeatRequest, JOIN_EPOCH};
-use super::reconcile::{reconcile, Owned, Target};
+use super::reconcile::{Owned, Target, reconcile};
 use super::stored::{ConsumerRecord, GroupEpoch, MemberMetadata, MemberState, STATIC_LEAVE_EPOCH};
 use super::streams::reconcile_tasks;
 use super::subscription::{compile, is_resolved, metadata_hash, resolve};
 use super::target::retarget;
-use super::CurrentAssignment;
 use super::{ConsumerMember, ConsumerSettings};
 use crate::group::GroupProtocol;
 use klamm_model::{ErrorCode, Refusal};
@@ -203,7 +203,9 @@ fn check_join(request: &ConsumerHeartbeatRequest) -> Result<(), Refusal> {
         return invalid("TopicPartitions must be empty when (re-)joining.");
     }
     if request.topic_names.is_none() && request.topic_regex.is_none() {
-        return invalid("Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.");
+        return invalid(
+            "Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.",
+        );
     }
     Ok(())
 }

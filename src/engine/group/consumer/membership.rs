@@ -3,7 +3,7 @@
 use super::super::MemberId;
 use super::draft::{Draft, Moment};
 use super::group::Outcome;
-use super::heartbeat::{begin_epoch, HeartbeatResult};
+use super::heartbeat::{HeartbeatResult, begin_epoch};
 use super::messages::{ConsumerHeartbeatAnswer, ConsumerHeartbeatRequest, JOIN_EPOCH};
 use super::state::member_tombstones;
 use super::stored::{ConsumerRecord, CurrentAssignment, STATIC_LEAVE_EPOCH};

@@ -22,7 +22,7 @@ use super::stored::{
 use super::{ConsumerState, Partitions};
 use crate::metadata::MetadataImage;
 use klamm_model::{ErrorCode, Refusal, Timestamp};
-use klamm_wire::consumer_protocol::{decode_assignment, NamedPartitions, Subscription, CONSUMER};
+use klamm_wire::consumer_protocol::{CONSUMER, NamedPartitions, Subscription, decode_assignment};
 
 /// The records that must be written before a consumer group of this name can start.
 pub(in super::super) fn upgrade<T>(

@@ -65,6 +65,6 @@ pub use partitions::Partitions;
 pub use settings::{ConsumerSettings, MigrationPolicy};
 pub use stored::{
     AssignmentEpochs, ClassicMember, ConsumerRecord, CurrentAssignment, GroupEpoch, MemberMetadata,
-    MemberState, ResolvedRegex, TargetEpoch, STATIC_LEAVE_EPOCH,
+    MemberState, ResolvedRegex, STATIC_LEAVE_EPOCH, TargetEpoch,
 };
 pub use viewer::Viewer;

@@ -8,8 +8,8 @@
 //! | UnrevokedPartitions | in its previous epoch, the member has to revoke partitions | it confirms that it has |
 //! | UnreleasedPartitions | in the new epoch, others still own partitions of its target | they have revoked some |
 
-use super::stored::{AssignmentEpochs, CurrentAssignment, MemberState};
 use super::Partitions;
+use super::stored::{AssignmentEpochs, CurrentAssignment, MemberState};
 use klamm_model::TopicId;
 
 /// A target assignment, and the group epoch that it was computed for.

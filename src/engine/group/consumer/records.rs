@@ -8,6 +8,7 @@ use std::sync::Arc;
 use bytes::BufMut;
 
 use super::super::MemberId;
+use super::Partitions;
 use super::partition_fields::{
     put_partitions, put_partitions_since, read_partitions, read_partitions_since,
 };
@@ -15,10 +16,9 @@ use super::stored::{
     AssignmentEpochs, ClassicMember, ConsumerRecord, CurrentAssignment, GroupEpoch, MemberMetadata,
     MemberState, ResolvedRegex, TargetEpoch,
 };
-use super::Partitions;
 use crate::group::records::read_tag;
 use klamm_model::Timestamp;
-use klamm_wire::fields::{put_string, Reader};
+use klamm_wire::fields::{Reader, put_string};
 use klamm_wire::flexible::{
     put_array, put_compact, put_compact_bytes, put_compact_nullable, put_tagged,
 };

@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 use bytes::BufMut;
 
 use super::partition_fields::{put_partitions, read_partitions};
-use super::records::{decode_value, target, target_epoch, VALUE_VERSION};
+use super::records::{VALUE_VERSION, decode_value, target, target_epoch};
 use super::{ConsumerRecord, CurrentAssignment, GroupEpoch, MemberMetadata};
 use crate::group::{GroupId, GroupRecord, MemberId};
 use klamm_wire::fields::Reader;

@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::super::{ConsumerGroupState, MemberId};
+use super::Partitions;
 use super::stored::{
     ConsumerRecord, CurrentAssignment, GroupEpoch, MemberMetadata, MemberState, ResolvedRegex,
     TargetEpoch,
 };
 use super::streams::Topology;
-use super::Partitions;
 use klamm_model::{Timestamp, TopicId};
 
 /// A member, built from two kinds of records.

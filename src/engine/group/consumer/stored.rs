@@ -6,8 +6,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::super::MemberId;
-use super::streams::{StreamsMember, Topology};
 use super::Partitions;
+use super::streams::{StreamsMember, Topology};
 use klamm_model::{Timestamp, TopicId};
 
 /// The member epoch of a static member that has left temporarily.

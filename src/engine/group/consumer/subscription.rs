@@ -13,11 +13,11 @@ use std::sync::Arc;
 
 use regex::Regex;
 
+use super::ConsumerState;
 use super::draft::{Draft, Moment};
 use super::stored::{ConsumerRecord, ResolvedRegex};
-use super::ConsumerState;
 use crate::metadata::{MetadataImage, Topic};
-use klamm_model::{Refusal, ACL_WILDCARD};
+use klamm_model::{ACL_WILDCARD, Refusal};
 
 /// Compiles an expression for topic names.
 pub(super) fn compile(expression: &str) -> Result<Regex, Refusal> {

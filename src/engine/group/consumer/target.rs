@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::super::assignor::{Assignor, GroupAssignment, GroupSpec, MemberSpec};
 use super::super::MemberId;
+use super::super::assignor::{Assignor, GroupAssignment, GroupSpec, MemberSpec};
 use super::draft::{Draft, Moment};
 use super::stored::{ConsumerRecord, TargetEpoch};
 use super::subscription::racks_of;
 use super::{ConsumerSettings, ConsumerState, Partitions};
-use crate::group::assignor::shared;
 use crate::group::GroupProtocol;
+use crate::group::assignor::shared;
 use crate::metadata::Topic;
 use klamm_model::TopicId;
 

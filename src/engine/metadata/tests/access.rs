@@ -10,8 +10,8 @@ use crate::metadata::alter_credentials::{CredentialChange, SALT_BYTES_MAX};
 use crate::metadata::change::{Change, ChangeSettings, Decided};
 use klamm_model::ScramMechanism::{self, Sha256, Sha512};
 use klamm_model::{
-    Acl, AclFilter, ErrorCode as E, Operation, Principal, Resource, ScramCredential,
-    ACL_TEXT_BYTES_MAX,
+    ACL_TEXT_BYTES_MAX, Acl, AclFilter, ErrorCode as E, Operation, Principal, Resource,
+    ScramCredential,
 };
 
 pub fn acl(user: &str, topic: &str) -> Acl {

@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::*;
 use crate::metadata::alter_configs::ConfigChange;
 use crate::metadata::broker_configs::{
-    alter_broker_configs, replace_broker_configs, BrokerConfigChanges, NewBrokerConfigs,
+    BrokerConfigChanges, NewBrokerConfigs, alter_broker_configs, replace_broker_configs,
 };
-use crate::metadata::throttles::{throttle_rates, ThrottledReplicas};
+use crate::metadata::throttles::{ThrottledReplicas, throttle_rates};
 use crate::replica::ThrottleRates;
 use klamm_model::ErrorCode as E;
 

@@ -9,7 +9,7 @@ use uuid::Uuid;
 use super::*;
 use crate::golden::assert_plays;
 use crate::metadata::alter_configs::{ConfigChange, TopicConfigChanges};
-use crate::metadata::alter_partition::{step_down, IsrChange, IsrMember};
+use crate::metadata::alter_partition::{IsrChange, IsrMember, step_down};
 use crate::metadata::change::{Change, ChangeSettings, Decided};
 use crate::metadata::create_topics::NewTopicDefaults;
 use crate::metadata::elect_leaders::ElectionType;

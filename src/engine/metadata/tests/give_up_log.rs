@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::metadata::fence_broker::{fence_broker, unfence_broker};
-use crate::metadata::give_up_log::{give_up_log, CorruptLog};
+use crate::metadata::give_up_log::{CorruptLog, give_up_log};
 use klamm_model::{ErrorCode, LeaderEpoch, PartitionId};
 
 const ID: PartitionId = PartitionId {

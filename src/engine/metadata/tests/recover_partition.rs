@@ -235,10 +235,12 @@ fn without_a_complete_log_only_an_unclean_election_helps_and_it_takes_the_longes
     for bad in [committed(50), None] {
         let mut cluster = Cluster::after_outage_of(&[1]);
         let logs = [(1, bad), (2, committed(100)), (3, committed(150))];
-        assert!(cluster
-            .elect(&logs)
-            .unwrap_err()
-            .starts_with("No replica is known"));
+        assert!(
+            cluster
+                .elect(&logs)
+                .unwrap_err()
+                .starts_with("No replica is known")
+        );
         let hasty = cluster.elect_uncleanly(&logs[..2]);
         assert!(hasty.unwrap_err().contains("these brokers: 3."));
         assert_eq!(cluster.elect_uncleanly(&logs), Ok(3));
@@ -317,10 +319,12 @@ fn a_restored_log_does_not_win_with_records_that_a_later_leader_has_replaced() {
         (2, written(20)),
         (3, written(20)),
     ];
-    assert!(cluster
-        .elect(&logs[..2])
-        .unwrap_err()
-        .contains("either may have been committed"));
+    assert!(
+        cluster
+            .elect(&logs[..2])
+            .unwrap_err()
+            .contains("either may have been committed")
+    );
     assert_eq!(cluster.elect(&logs), Ok(2));
 }
 

@@ -3,9 +3,9 @@
 use super::*;
 use crate::metadata::change_leader::change_leader;
 use crate::metadata::image::DELETED_TOPICS_KEPT_MAX;
-use crate::metadata::producer_ids::{allocate_producer_ids, allocated, PRODUCER_ID_BLOCK_LEN};
+use crate::metadata::producer_ids::{PRODUCER_ID_BLOCK_LEN, allocate_producer_ids, allocated};
 use crate::metadata::register_broker::PreviousRun;
-use crate::metadata::register_broker::{bootstrap_cluster, register_broker, BrokerRegistration};
+use crate::metadata::register_broker::{BrokerRegistration, bootstrap_cluster, register_broker};
 use klamm_model::{ErrorCode as E, LeaderEpoch, PartitionId};
 
 fn partition(topic: u128, partition: i32) -> PartitionId {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::*;
-use crate::controller::{urgent_part, BrokerSessions, Liveness};
+use crate::controller::{BrokerSessions, Liveness, urgent_part};
 use crate::metadata::change::Change;
 use crate::metadata::register_broker::{BrokerRegistration, PreviousRun};
 use klamm_model::{LeaderEpoch, Uptime};
@@ -104,9 +104,10 @@ fn a_broker_is_fenced_unfenced_and_forgotten_with_all_that_it_has() {
     assert_eq!(carry_out(&mut image, &forget), 3);
     assert!(image.broker(BrokerId(2)).is_none());
     let here = image.partitions_on(BrokerId(2));
-    assert!(here
-        .into_iter()
-        .all(|(_, _, partition)| partition.eligible_leaders.is_empty()));
+    assert!(
+        here.into_iter()
+            .all(|(_, _, partition)| partition.eligible_leaders.is_empty())
+    );
 }
 
 /// Replays only the first step.
@@ -190,9 +191,11 @@ fn the_only_broker_keeps_its_partitions_in_new_epochs_unless_it_has_another_disk
     );
     assert!(image.is_active(BrokerId(1)));
     let is_renewed = |it: &Partition| (it.leader, it.leader_epoch) == (BrokerId(1), LeaderEpoch(1));
-    assert!(image
-        .partitions_on(BrokerId(1))
-        .all(|(.., it)| is_renewed(it)));
+    assert!(
+        image
+            .partitions_on(BrokerId(1))
+            .all(|(.., it)| is_renewed(it))
+    );
 
     carry_out(&mut image, &restart(8, PreviousRun::Unknown));
     take_over(&mut image, &[1]);

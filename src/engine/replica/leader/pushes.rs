@@ -1,7 +1,7 @@
 //! Plans and paces a leader's pushes to its followers.
 
 use super::LeaderReplica;
-use crate::replica::progress::{epoch_before, Announce, LogBounds, Progress};
+use crate::replica::progress::{Announce, LogBounds, Progress, epoch_before};
 use crate::replica::{Epochs, Membership, Push};
 use klamm_model::{BrokerId, LeaderEpoch, Offset, ReplicaSelector, Uptime};
 

@@ -120,8 +120,12 @@ impl Script {
                 self.supervisor
                     .opened(partition_id(partition), restarts, Ok(()))
             }
-            [failure @ ("failed" | "crowded" | "missing" | "unreadable"), partition, "restarts", restarts] =>
-            {
+            [
+                failure @ ("failed" | "crowded" | "missing" | "unreadable"),
+                partition,
+                "restarts",
+                restarts,
+            ] => {
                 let reason = match failure {
                     "failed" => OpenError::Unavailable("the disk is gone".into()),
                     "crowded" => OpenError::QuarantineFailed("three are put aside".into()),

@@ -1,7 +1,7 @@
 //! Headers, errors, limits and large payloads.
 
 use super::*;
-use crate::{produce, update_features, Records, Request, FRAME_BYTES_MAX};
+use crate::{FRAME_BYTES_MAX, Records, Request, produce, update_features};
 
 /// Version 0 has only a flag, and allows no more than a downgrade that loses nothing.
 #[test]
@@ -211,8 +211,10 @@ fn unsupported_api_versions_are_answered_in_version_0() {
     );
 
     let other = request_frame(ApiKey::Metadata, 99, &[]);
-    assert!(decode_request(&other.into())
-        .unwrap_err()
-        .encode()
-        .is_none());
+    assert!(
+        decode_request(&other.into())
+            .unwrap_err()
+            .encode()
+            .is_none()
+    );
 }

@@ -2,12 +2,12 @@
 //! compared with the bytes that Kafka's files ask for.
 
 use bytes::BytesMut;
-use kafka_protocol::messages::{ApiKey as OracleKey, RequestKind, ResponseKind};
 use kafka_protocol::ResponseError;
+use kafka_protocol::messages::{ApiKey as OracleKey, RequestKind, ResponseKind};
 use proptest::prelude::*;
 
 use super::*;
-use crate::api::{for_each_api, Api, ForEachApi};
+use crate::api::{Api, ForEachApi, for_each_api};
 use crate::arbitrary::message;
 use crate::{add_raft_voter, describe_log_dirs, describe_quorum, offset_commit, offset_fetch};
 use klamm_model::{BrokerId, DirectoryId, ErrorCode, LeaderEpoch, Offset, TopicId};

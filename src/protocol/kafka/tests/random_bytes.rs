@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::api::{for_each_api, Api, ForEachApi};
+use crate::api::{Api, ForEachApi, for_each_api};
 use crate::arbitrary::message;
 
 /// Decodes random frames with some changed bytes. Any result except a panic is fine.

@@ -111,7 +111,7 @@ impl Registry {
     ) -> Result<Vec<String>, ApiError> {
         if draft.content.schema_type != version.content.schema_type {
             return Ok(vec![
-                "Incompatible because of different schema type".to_owned()
+                "Incompatible because of different schema type".to_owned(),
             ]);
         }
         let level = config.compatibility_level.unwrap_or_default();

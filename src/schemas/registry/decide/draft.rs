@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use klamm_schema::{Schema, SchemaError};
 
-use crate::content::{type_name, Content};
-use crate::parsed::{missing_reference, Rules};
+use crate::content::{Content, type_name};
+use crate::parsed::{Rules, missing_reference};
 use crate::{ApiError, Config, Registry, SchemaBody, SchemaReference};
 
 pub(super) struct Draft {

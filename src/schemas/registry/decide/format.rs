@@ -7,7 +7,7 @@ use klamm_schema::Schema;
 use crate::answer::Described;
 use crate::parsed::Rules;
 use crate::state::Version;
-use crate::{names, ApiError, Presentation, Registry, SchemaReference};
+use crate::{ApiError, Presentation, Registry, SchemaReference, names};
 
 impl Registry {
     /// A version with its text in `format`. As in Confluent's registry, an unknown format is none.

@@ -1,13 +1,13 @@
 //! Which version of a subject has a schema.
 
-use klamm_schema::avro::AvroSchema;
 use klamm_schema::Schema;
+use klamm_schema::avro::AvroSchema;
 
 use super::draft::Draft;
 use crate::content::Content;
 use crate::parsed::Rules;
 use crate::state::Version;
-use crate::{names, Answer, ApiError, Metadata, Registry, RuleSet, SchemaBody, SchemaReference};
+use crate::{Answer, ApiError, Metadata, Registry, RuleSet, SchemaBody, SchemaReference, names};
 
 /// Which versions of a subject count.
 #[derive(Clone, Copy, PartialEq, Eq)]

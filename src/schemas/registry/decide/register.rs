@@ -184,7 +184,9 @@ impl Registry {
         let bytes = record.value.as_ref().map_or(0, Vec::len);
         if bytes > self.settings.record_bytes_max {
             let limit = self.settings.record_bytes_max;
-            let message = format!("Register operation failed because schema is too large: it needs {bytes} bytes, and the limit is {limit}");
+            let message = format!(
+                "Register operation failed because schema is too large: it needs {bytes} bytes, and the limit is {limit}"
+            );
             return Err(ApiError::new(42209, message));
         }
         records.push(record);

@@ -13,7 +13,7 @@ use klamm_model::{Operation, Resource, ResourceType};
 use serde_json::{Map, Value};
 
 use crate::state::Version;
-use crate::{names, ApiError, Registry, Request, SchemaBody, SchemaId, SubjectVersion, VersionId};
+use crate::{ApiError, Registry, Request, SchemaBody, SchemaId, SubjectVersion, VersionId, names};
 
 /// Any of these lets a caller read a subject: producers need its schemas as consumers do.
 const TO_READ: &[Operation] = &[Read, Write];

@@ -6,8 +6,8 @@ use super::View;
 use crate::answer::Described;
 use crate::state::Version;
 use crate::{
-    names, Answer, ApiError, Deleted, Filter, Page, Presentation, Registry, SubjectVersion,
-    VersionId,
+    Answer, ApiError, Deleted, Filter, Page, Presentation, Registry, SubjectVersion, VersionId,
+    names,
 };
 
 impl Registry {

@@ -4,8 +4,8 @@ use std::borrow::Cow;
 
 use serde::de::DeserializeOwned;
 
-use crate::lenient::{self, unreadable};
 use crate::ApiError;
+use crate::lenient::{self, unreadable};
 
 pub(super) fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, ApiError> {
     let text = text(body).ok_or_else(|| unreadable("it is not valid UTF-8, UTF-16 or UTF-32"))?;

@@ -7,9 +7,9 @@ use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
 use super::query::Query;
-use super::{body, Deleted, Filter, Request, SchemaId, SubjectVersion, VersionId};
-use crate::names::{self, DEFAULT_CONTEXT};
+use super::{Deleted, Filter, Request, SchemaId, SubjectVersion, VersionId, body};
 use crate::ApiError;
+use crate::names::{self, DEFAULT_CONTEXT};
 
 /// Of lists whose items have a schema each, as in Confluent's registry. Other lists have no limit.
 const SCHEMAS_MAX: usize = 1000;
@@ -72,9 +72,13 @@ impl Request {
             ["config", subject] => http.config(subject),
             ["mode"] => http.mode(""),
             ["mode", subject] => http.mode(subject),
-            ["compatibility", "subjects", subject, "versions", ref rest @ ..] if rest.len() < 2 => {
-                http.compatibility(subject, rest.first().copied())
-            }
+            [
+                "compatibility",
+                "subjects",
+                subject,
+                "versions",
+                ref rest @ ..,
+            ] if rest.len() < 2 => http.compatibility(subject, rest.first().copied()),
             ["v1", "metadata", "id"] => http.only("GET", Request::GetClusterId),
             ["v1", "metadata", "version"] => http.only("GET", Request::GetServerVersion),
             _ => Err(not_found()),

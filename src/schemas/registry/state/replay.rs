@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::{State, Version};
-use crate::records::{read, ConfigValue, Key, NoopValue, RecordError, SchemaValue, SubjectValue};
+use crate::records::{ConfigValue, Key, NoopValue, RecordError, SchemaValue, SubjectValue, read};
 
 /// Whether schemas can mean something else after a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,7 +3,7 @@
 //! Instants are computed as dates and times in UTC, because jiff's `Timestamp` ends before 9999-12-31, which many
 //! databases use for "never".
 
-use jiff::civil::{date, DateTime};
+use jiff::civil::{DateTime, date};
 use jiff::fmt::temporal::Pieces;
 use jiff::{SignedDuration, Span};
 use klamm_value::Unit;

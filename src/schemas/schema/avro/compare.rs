@@ -5,7 +5,7 @@
 
 use super::branches::Branches;
 use super::difference::{
-    Found, Step, FIXED_SIZE_MISMATCH, MISSING_DEFAULT, MISSING_ENUM_SYMBOLS, NAME_MISMATCH,
+    FIXED_SIZE_MISMATCH, Found, MISSING_DEFAULT, MISSING_ENUM_SYMBOLS, NAME_MISMATCH, Step,
     TYPE_MISMATCH,
 };
 use super::place::shorten;

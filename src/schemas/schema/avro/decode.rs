@@ -5,17 +5,17 @@
 
 use std::fmt::Write;
 
-use base64::prelude::{Engine, BASE64_STANDARD};
+use base64::prelude::{BASE64_STANDARD, Engine};
 use klamm_value::{Logical, Scalar};
 
+use super::AvroJson;
 use super::binary::{Items, Reader, Token};
 use super::json::Json;
 use super::place::Place;
 use super::readable;
 use super::types::{Origin, Record, TypeId, Types};
-use super::AvroJson;
-use crate::json::document::write_string;
 use crate::SchemaError;
+use crate::json::document::write_string;
 
 /// A few bytes can say that an array has billions of `null`. This many values may take no byte.
 const EMPTY_VALUES_MAX: usize = 1_000_000;

@@ -5,13 +5,13 @@
 
 use std::mem;
 
+use super::AvroJson;
 use super::defaults::fits_primitive;
 use super::json::{Json, Properties};
 use super::logical;
 use super::place::Place;
 use super::readable::{self, Underlying};
 use super::types::{Kind, Primitive, Record, Type, TypeId, Types};
-use super::AvroJson;
 use crate::SchemaError;
 use klamm_model::plural;
 use klamm_wire::varint;

@@ -32,7 +32,7 @@ use klamm_wire::varint;
 use parse::Parser;
 use std::collections::HashSet;
 use types::{Kind, Primitive, TypeId, Types};
-use write::{write, Form};
+use write::{Form, write};
 
 /// The parts of a parsed schema, for codecs whose values aren't JSON.
 pub mod model {

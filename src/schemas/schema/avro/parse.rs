@@ -1,12 +1,12 @@
 //! Turns JSON into types, with the checks of Java's Avro library.
 
 use super::attributes::{
-    aliases, order, properties, required, required_name, FIELD_KEYS, SCHEMA_KEYS,
+    FIELD_KEYS, SCHEMA_KEYS, aliases, order, properties, required, required_name,
 };
 use super::defaults;
 use super::json::{Json, Properties};
 use super::name::{Letters, Name, PRIMITIVES};
-use super::place::{shorten, Place};
+use super::place::{Place, shorten};
 use super::read::read;
 use super::types::{Enum, Field, Kind, Named, Record, Type, TypeId, Types};
 use crate::{Checks, SchemaError};
@@ -380,8 +380,9 @@ impl Parser {
         if letters.allow(name) {
             return Ok(());
         }
-        let message =
-            format!("{name:?} is not a valid name: it may contain only {allowed}, and can't start with a digit");
+        let message = format!(
+            "{name:?} is not a valid name: it may contain only {allowed}, and can't start with a digit"
+        );
         Err(place.error(message))
     }
 }

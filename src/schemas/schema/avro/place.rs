@@ -1,7 +1,7 @@
 //! Places in a schema, as JSON pointers that cost nothing until an error needs them.
 
-use crate::json::document::escape_step;
 use crate::SchemaError;
+use crate::json::document::escape_step;
 use std::fmt;
 use std::iter::successors;
 

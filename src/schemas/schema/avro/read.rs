@@ -3,9 +3,9 @@
 use std::mem::replace;
 
 use super::json::Json;
-use crate::json::document::{NodeId, Value, ROOT};
-use crate::json::parse::{parse_as, Dialect};
 use crate::SchemaError;
+use crate::json::document::{NodeId, ROOT, Value};
+use crate::json::parse::{Dialect, parse_as};
 
 /// Reads the text of a schema. The error's place is a line and a column.
 pub fn read(text: &str) -> Result<Json, SchemaError> {

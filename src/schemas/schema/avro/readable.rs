@@ -3,8 +3,8 @@
 use std::borrow::Cow;
 
 use klamm_value::{Logical, Scalar, Typed};
-use uuid::fmt::Hyphenated;
 use uuid::Uuid;
+use uuid::fmt::Hyphenated;
 
 use super::json::Json;
 use super::types::{Kind, Primitive};

@@ -4,9 +4,9 @@ use std::collections::HashMap;
 
 use indexmap::{IndexMap, IndexSet};
 
+use super::AvroSchema;
 use super::compare::{names_match, reads};
 use super::types::{Field, Kind, Origin, Primitive, Record, Type, TypeId, Types};
-use super::AvroSchema;
 use crate::SchemaError;
 
 /// Only thousands of types with the same short name have more.
@@ -97,7 +97,7 @@ impl<'a> Resolver<'a> {
                 .iter_mut()
                 .for_each(|it| *it = self.id_of(*it, wanted_id)),
             (_, Kind::Union(branches)) => {
-                return self.branch(written_id, branches).unwrap_or(resolved)
+                return self.branch(written_id, branches).unwrap_or(resolved);
             }
             _ if !can_read(wanted, written) => {}
             (Kind::Array(part), Kind::Array(other)) | (Kind::Map(part), Kind::Map(other)) => {

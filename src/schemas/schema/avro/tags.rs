@@ -1,8 +1,8 @@
 //! Tags, which are a property of records and fields. The path of a record is its name, with or without its namespace.
 
 use super::json::{Json, Properties};
-use super::{read, AvroSchema};
-use crate::tags::{Entity, Visitor, PATH_BYTES_MAX, PROPERTY};
+use super::{AvroSchema, read};
+use crate::tags::{Entity, PATH_BYTES_MAX, PROPERTY, Visitor};
 
 impl AvroSchema {
     pub(crate) fn visit_tags(&self, visitor: Visitor) -> String {

@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use super::document::{Document, NodeId, Value, ROOT};
+use super::document::{Document, NodeId, ROOT, Value};
 use super::keywords::Draft;
 use super::parse::parse;
 use super::uri::{decode, is_remote, resolve, split_fragment};
@@ -95,11 +95,13 @@ impl Role {
 pub(super) fn flatten(references: &[Reference]) -> impl Iterator<Item = &Reference> {
     let mut known = HashSet::new();
     let mut waiting: Vec<&Reference> = references.iter().rev().collect();
-    std::iter::from_fn(move || loop {
-        let reference = waiting.pop()?;
-        if known.insert(&reference.name) {
-            waiting.extend(reference.references.iter().rev());
-            return Some(reference);
+    std::iter::from_fn(move || {
+        loop {
+            let reference = waiting.pop()?;
+            if known.insert(&reference.name) {
+                waiting.extend(reference.references.iter().rev());
+                return Some(reference);
+            }
         }
     })
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, VecDeque};
 
-use super::document::{shorten, Form, NodeId, Value};
+use super::document::{Form, NodeId, Value, shorten};
 use super::graph::{Criterion, Graph, Kind, Member, Schema, SchemaId};
 use super::keywords::{Draft, Keyword, Keywords, OF_ARRAYS, OF_NUMBERS, OF_OBJECTS, OF_STRINGS};
 use super::library::{Library, Place, Target};

@@ -34,7 +34,7 @@ mod tests;
 use std::sync::{Arc, OnceLock};
 
 use crate::{Checks, Difference, Reference, SchemaError};
-use document::{escape_step, shorten, Form, Value, ROOT};
+use document::{Form, ROOT, Value, escape_step, shorten};
 use graph::{Graph, Kind};
 use library::{Library, Place};
 use validate::Validator;

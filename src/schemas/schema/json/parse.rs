@@ -3,7 +3,7 @@
 
 use klamm_value::json::{Lexed, Lexer, Problem};
 
-use super::document::{Document, Node, NodeId, Object, Value, ROOT};
+use super::document::{Document, Node, NodeId, Object, ROOT, Value};
 use crate::SchemaError;
 
 /// How deep arrays and objects may be nested, as in Jackson.

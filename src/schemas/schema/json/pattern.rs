@@ -4,7 +4,7 @@
 use std::sync::OnceLock;
 
 use fancy_regex::{Error, Expr, ParseError, Regex, RegexBuilder};
-use regex_syntax::ast::{parse::Parser, ErrorKind};
+use regex_syntax::ast::{ErrorKind, parse::Parser};
 
 use super::dialect::translate;
 

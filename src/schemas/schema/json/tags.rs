@@ -4,9 +4,9 @@
 //! of Confluent's registry, which sorts the branches first. It also reads a subschema of several kinds, or with a list of
 //! types, as a combination of these. The steps for that may be left out.
 
-use super::document::{Document, Form, Node, NodeId, Object, Value, ROOT};
-use super::{parse, JsonSchema};
-use crate::tags::{Entity, EntityType, Visitor, PATH_BYTES_MAX, PROPERTY};
+use super::document::{Document, Form, Node, NodeId, Object, ROOT, Value};
+use super::{JsonSchema, parse};
+use crate::tags::{Entity, EntityType, PATH_BYTES_MAX, PROPERTY, Visitor};
 
 /// Branches that are alike down to this level keep their order.
 const COMPARED_LEVELS: usize = 8;

@@ -42,8 +42,7 @@ message Color { float red = 1; float green = 2; float blue = 3; google.protobuf.
 
 const DECIMAL: &str = "message Decimal { string value = 1; }";
 
-const EXPR: &str =
-    "message Expr { string expression = 1; string title = 2; string description = 3; string location = 4; }";
+const EXPR: &str = "message Expr { string expression = 1; string title = 2; string description = 3; string location = 4; }";
 
 const FRACTION: &str = "message Fraction { int64 numerator = 1; int64 denominator = 2; }";
 

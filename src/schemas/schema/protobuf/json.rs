@@ -4,7 +4,7 @@
 //! or a `Timestamp` beyond the year 9999. So it prints only single well-known types here, and one that it refuses is
 //! shown by its fields.
 
-use base64::prelude::{Engine, BASE64_STANDARD};
+use base64::prelude::{BASE64_STANDARD, Engine};
 use prost_reflect::prost::Message;
 use prost_reflect::{DynamicMessage, Kind, MapKey, MessageDescriptor, ReflectMessage, Value};
 use serde::Serialize;
@@ -12,8 +12,8 @@ use serde_path_to_error::{Path, Segment, Track};
 
 use super::validate::validate;
 use super::{enum_value, logical, numbers, written_name};
-use crate::json::document::escape_step;
 use crate::SchemaError;
+use crate::json::document::escape_step;
 
 const ANY: &str = "google.protobuf.Any";
 const NULL_VALUE: &str = "google.protobuf.NullValue";

@@ -1,7 +1,7 @@
 //! The messages that stand for decimals and times.
 
-use jiff::civil::{Date, Time};
 use jiff::SignedDuration;
+use jiff::civil::{Date, Time};
 use klamm_value::{Decimal, Logical, Typed, Unit};
 use prost_reflect::{DynamicMessage, FieldDescriptor, MapKey, MessageDescriptor, ReflectMessage};
 

@@ -74,7 +74,9 @@ pub fn check(kind: &Kind, json: &Value, path: &str) -> Result<(), SchemaError> {
         .as_str()
         .filter(|text| text.contains(|c: char| c.is_ascii_digit()));
     let problem = match kind {
-        Kind::Int64 | Kind::Sint64 | Kind::Sfixed64 | Kind::Uint64 | Kind::Fixed64 if is_inexact => {
+        Kind::Int64 | Kind::Sint64 | Kind::Sfixed64 | Kind::Uint64 | Kind::Fixed64
+            if is_inexact =>
+        {
             "the number is out of range, or too large to be exact with a decimal point or an exponent"
         }
         Kind::Float if digits.is_some_and(|it| it.parse().is_ok_and(f32::is_infinite)) => {

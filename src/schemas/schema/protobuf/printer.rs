@@ -4,8 +4,8 @@
 //! parts of a nested message are as indented as its first line.
 
 use super::tree::{
-    Enum, Extend, Extensions, Field, FieldType, File, Group, ImportKind, Label, Message, Method,
-    MethodType, Numbers, Oneof, Reserved, ReservedItem, Service, Setting, Value, MAX_FIELD_NUMBER,
+    Enum, Extend, Extensions, Field, FieldType, File, Group, ImportKind, Label, MAX_FIELD_NUMBER,
+    Message, Method, MethodType, Numbers, Oneof, Reserved, ReservedItem, Service, Setting, Value,
 };
 
 /// The text of a whole file.

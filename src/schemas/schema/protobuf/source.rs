@@ -3,7 +3,7 @@
 
 use std::borrow::Cow;
 
-use base64::prelude::{Engine, BASE64_STANDARD};
+use base64::prelude::{BASE64_STANDARD, Engine};
 
 use super::tree::File;
 use super::{descriptor, parser, printer};

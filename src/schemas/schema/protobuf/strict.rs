@@ -13,7 +13,7 @@ use std::collections::{HashMap, HashSet};
 
 use prost_reflect::DescriptorPool;
 
-use super::names::{json_name, Names};
+use super::names::{Names, json_name};
 use super::normalize::normalize_options;
 use super::tree::{Enum, EnumValue, Field, File, Label, Message, Setting, Value};
 use super::{builtin, visit};

@@ -5,7 +5,7 @@
 use super::names::Names;
 use super::normalize::normalize_options;
 use super::tree::{File, Setting, Value};
-use super::{builtin, printer, visit, ProtobufSchema};
+use super::{ProtobufSchema, builtin, printer, visit};
 use crate::tags::{Entity, Visitor};
 
 const MESSAGE_META: &str = "confluent.message_meta";

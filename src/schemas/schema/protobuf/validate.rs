@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 
 use prost_reflect::prost::encoding::{
-    decode_key, decode_varint, skip_field, DecodeContext, WireType,
+    DecodeContext, WireType, decode_key, decode_varint, skip_field,
 };
 use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor, Syntax};
 

@@ -2,7 +2,7 @@
 //!
 //! What JSON lacks becomes a string: binary data in base64, timestamps in RFC 3339, and keys of other types.
 
-use base64::prelude::{Engine, BASE64_STANDARD};
+use base64::prelude::{BASE64_STANDARD, Engine};
 use jiff::Timestamp;
 use rmp::Marker;
 

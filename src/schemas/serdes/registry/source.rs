@@ -2,12 +2,12 @@
 
 use std::collections::HashMap;
 
-use percent_encoding::{utf8_percent_encode, NON_ALPHANUMERIC};
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 
 use klamm_schema::{AvroJson, Reference, Schema, SchemaIdentifier, SchemaType};
 
-use super::{get_version, NewSchema, RegistryClient, Request, SchemaReference};
+use super::{NewSchema, RegistryClient, Request, SchemaReference, get_version};
 use crate::{Encoder, SchemaSource, SerdesError};
 
 /// How deeply references may be nested.

@@ -3,7 +3,7 @@
 use std::io::{self, IoSlice};
 use std::ops::Range;
 
-use super::super::{sync_failed, File};
+use super::super::{File, sync_failed};
 use super::state::{EIO, ENOSPC};
 use super::{FaultyFs, Io};
 use klamm_model::Timestamp;

@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::super::{File, FileSystem, Lock, RemovedFile, Space, Volume};
+use super::FaultyFs;
 use super::file::FaultyFile;
 use super::inode::Inode;
 use super::lock::FaultyLock;
 use super::names::{NameChange, Node};
-use super::FaultyFs;
 
 impl FaultyFs {
     fn file(&self, inode: usize) -> Arc<dyn File> {

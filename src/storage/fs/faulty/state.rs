@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::PathBuf;
 
-use super::super::{sync_failed, Random};
+use super::super::{Random, sync_failed};
 use super::inode::Inode;
 use super::names::{NameChange, Names};
 use klamm_model::Timestamp;

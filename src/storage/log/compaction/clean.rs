@@ -6,19 +6,19 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 
-use super::super::scan::{Check, RECORDS_BYTES_MAX};
-use super::super::segment::{segment_path, OffsetPosition, SealedSegment, LOG_SUFFIX};
 use super::super::LogError;
+use super::super::scan::{Check, RECORDS_BYTES_MAX};
+use super::super::segment::{LOG_SUFFIX, OffsetPosition, SealedSegment, segment_path};
 use super::offset_map::OffsetMap;
-use super::output::{remove_temporary, CleanedSegment, SegmentWriter};
+use super::output::{CleanedSegment, SegmentWriter, remove_temporary};
 use super::transactions::{Batches, Transactions};
 use super::{Cancel, Compaction, ReplacedSegments, Replacement};
 use crate::fs::File;
 use crate::lease::Lease;
 use klamm_model::{Offset, Timestamp};
 use klamm_record::{
-    filter, Batch, BatchHeader, BatchRecords, EmptyBatch, Filtered, ProducerStamp, RecordView,
-    Removed, Retention,
+    Batch, BatchHeader, BatchRecords, EmptyBatch, Filtered, ProducerStamp, RecordView, Removed,
+    Retention, filter,
 };
 
 /// How long a cleaner runs without a pause, unless a single batch takes longer.

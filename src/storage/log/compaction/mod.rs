@@ -50,18 +50,18 @@ pub use clean::CompactionOutcome;
 pub(crate) use throttle::Throttle;
 
 use self::deletions::Deletions;
-use self::output::{remove_temporary, temporary_path, CleanedSegment};
+use self::output::{CleanedSegment, remove_temporary, temporary_path};
 use self::transactions::PlannedTransactions;
 use super::index::{Entry, OffsetEntry, TimeEntry};
 use super::scan::{Check, Step};
 use super::segment::{
-    remove_if_there, segment_path, sync_dir, IndexFiles, SealedSegment, LOG_SUFFIX,
-    SNAPSHOT_SUFFIX, SUFFIXES,
+    IndexFiles, LOG_SUFFIX, SNAPSHOT_SUFFIX, SUFFIXES, SealedSegment, remove_if_there,
+    segment_path, sync_dir,
 };
 use super::{Log, LogError};
 use crate::fs::FileSystem;
 use crate::lease::{Lease, WeakLease};
-use klamm_model::{lock, Offset, Timestamp};
+use klamm_model::{Offset, Timestamp, lock};
 
 /// The compaction settings of a topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

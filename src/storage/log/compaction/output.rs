@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use super::super::LogError;
 use super::super::index::{Entry, OffsetEntry, TimeEntry};
 use super::super::indexer::Indexer;
-use super::super::segment::{segment_path, sync_dir, LargestTimestamp, LOG_SUFFIX, SUFFIXES};
-use super::super::LogError;
+use super::super::segment::{LOG_SUFFIX, LargestTimestamp, SUFFIXES, segment_path, sync_dir};
 use crate::fs::{File, FileSystem, TEMPORARY_SUFFIX};
 use klamm_model::{Offset, Timestamp};
 use klamm_record::{BatchHeader, EmptyBatch, ProducerStamp, Removed};
@@ -138,7 +138,7 @@ impl SegmentWriter {
             Ok(_) => {
                 return Err(LogError::CompactionFailed(
                     "a cleaned segment is too large".into(),
-                ))
+                ));
             }
             Err(e) => return Err(LogError::CompactionFailed(e.to_string())),
         };

@@ -7,9 +7,9 @@
 
 use std::collections::{HashMap, HashSet};
 
+use super::super::Log;
 use super::super::producer_state::is_in_transaction;
 use super::super::transactions::{AbortedBatches, AbortedTransactions};
-use super::super::Log;
 use super::deletions::Deletions;
 use klamm_model::Offset;
 use klamm_record::{BatchHeader, Retention};

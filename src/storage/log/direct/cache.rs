@@ -11,7 +11,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 
 use crate::fs::BLOCK_BYTES;
 use klamm_model::lock;
-use klamm_platform::{platform, HUGE_PAGE_BYTES};
+use klamm_platform::{HUGE_PAGE_BYTES, platform};
 
 /// An append that crosses the end of a slab has to be copied for its readers, so slabs are large. But a slab can't be
 /// reused while any part of it is in use, so there must be several.

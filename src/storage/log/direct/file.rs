@@ -7,11 +7,11 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 
+use super::TailCache;
 use super::metrics::count_written;
 use super::tail::{CachedTail, Write};
-use super::TailCache;
-use crate::fs::{block_start, sync_failed, File, BLOCK_BYTES};
-use klamm_model::{lock, Timestamp};
+use crate::fs::{BLOCK_BYTES, File, block_start, sync_failed};
+use klamm_model::{Timestamp, lock};
 
 /// Its locks are taken in the order of the fields.
 #[derive(Debug)]

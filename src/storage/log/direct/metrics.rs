@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use prometheus::{register_int_counter, IntCounter};
+use prometheus::{IntCounter, register_int_counter};
 
 static WRITTEN: LazyLock<Option<IntCounter>> = LazyLock::new(|| {
     register(

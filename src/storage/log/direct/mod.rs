@@ -18,8 +18,8 @@ mod write_rate;
 
 use std::io::{self, IoSlice};
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
 pub use self::cache::TailCache;
@@ -28,8 +28,8 @@ pub(super) use self::metrics::count_read;
 pub(super) use self::write_rate::WriteRate;
 
 use super::{Log, LogError};
-use crate::fs::reserve::check_room;
 use crate::fs::BLOCK_BYTES;
+use crate::fs::reserve::check_room;
 use klamm_model::{DirectIo, Offset};
 
 /// Leaving direct writes waits for the one that is running. So a log that had to leave them doesn't return at once.

@@ -18,7 +18,7 @@ use std::sync::{Arc, Weak};
 use bytes::Bytes;
 
 use super::TailCache;
-use crate::fs::{block_start, BLOCK_BYTES};
+use crate::fs::{BLOCK_BYTES, block_start};
 
 #[derive(Debug)]
 pub(super) struct CachedTail {

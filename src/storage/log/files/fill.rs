@@ -11,9 +11,9 @@ use std::ops::Range;
 
 use bytes::Bytes;
 
-use super::super::salvage::{Reads, Salvager};
-use super::super::segment::{segment_path, LOG_SUFFIX};
 use super::super::LogError;
+use super::super::salvage::{Reads, Salvager};
+use super::super::segment::{LOG_SUFFIX, segment_path};
 use super::walk::Listing;
 use super::{After, Excerpt, LogFiles, Patch, Survey};
 use klamm_model::Offset;

@@ -24,9 +24,9 @@ pub use self::patch::Patch;
 
 use self::fill::Compacted;
 use self::walk::{Found, Listing};
-use super::salvage::Reads;
-use super::segment::{segment_path, LOG_SUFFIX};
 use super::LogError;
+use super::salvage::Reads;
+use super::segment::{LOG_SUFFIX, segment_path};
 use crate::fs::FileSystem;
 use crate::log_marker::LogLocation;
 use klamm_model::{LeaderEpoch, Offset};

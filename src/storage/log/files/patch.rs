@@ -18,14 +18,14 @@ use uuid::Uuid;
 
 use super::super::index::{Entry, OffsetEntry, TimeEntry};
 use super::super::salvage::Reads;
-use super::super::segment::{bases_of, segment_path, LOG_SUFFIX, SNAPSHOT_SUFFIX};
+use super::super::segment::{LOG_SUFFIX, SNAPSHOT_SUFFIX, bases_of, segment_path};
 use super::super::{LogError, SEGMENT_BYTES_MAX};
 use super::walk::Found;
 use super::{After, Gap, LogFiles};
-use crate::checkpoint::{LoadedCheckpoint, LogCheckpoint, Producers, CHECKPOINT_FILE};
+use crate::checkpoint::{CHECKPOINT_FILE, LoadedCheckpoint, LogCheckpoint, Producers};
 use crate::fs::reserve::check_room_for_repair;
 use crate::fs::{
-    copy_range, parent_of, remove_if_there, replace_file, FileSystem, TEMPORARY_SUFFIX,
+    FileSystem, TEMPORARY_SUFFIX, copy_range, parent_of, remove_if_there, replace_file,
 };
 use crate::quarantine::Piece;
 use klamm_model::{Offset, Timestamp};
@@ -178,7 +178,7 @@ impl LogFiles<'_> {
             match found {
                 // A wrong epoch may show only in the next batch.
                 Found::Batch { header, .. } if header.base_offset == old.offsets.start => {
-                    return Ok(ControlFlow::Continue(()))
+                    return Ok(ControlFlow::Continue(()));
                 }
                 Found::Batch { .. } => {}
                 // At the end of the log, it may have grown.

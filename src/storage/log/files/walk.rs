@@ -6,13 +6,13 @@
 use std::io::{self, ErrorKind::NotFound};
 use std::ops::ControlFlow::{self, Break, Continue};
 
+use super::super::LogError;
 use super::super::epochs::LeaderEpochs;
 use super::super::index::{Entry, IndexFile, OffsetEntry};
 use super::super::salvage::{Reads, Salvager};
-use super::super::segment::{bases_of, relative, segment_path, OffsetPosition, LOG_SUFFIX};
+use super::super::segment::{LOG_SUFFIX, OffsetPosition, bases_of, relative, segment_path};
 use super::super::start_file::recorded_start;
-use super::super::torn::{classify, Invalid};
-use super::super::LogError;
+use super::super::torn::{Invalid, classify};
 use super::{After, Gap, Known, LogFiles};
 use crate::checkpoint::{LoadedCheckpoint, LogCheckpoint, Segments};
 use crate::fs::FileSystem;
@@ -194,7 +194,7 @@ impl<V: FnMut(Found<'_, '_>) -> Visited> Walk<'_, V> {
                 return self.end_segment(
                     self.gap(base, OffsetPosition::of_segment(base)),
                     Rest::Nothing,
-                )
+                );
             }
         };
         let mut file = Salvager::new(&*file, self.reads)?;

@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use bytes::{Buf, BufMut};
 
 use super::super::transactions::{AbortedPart, PartitionTransactions};
-use super::{FirstSequence, KeptBatch, Producer, ProducerState, BATCHES_KEPT_MAX};
+use super::{BATCHES_KEPT_MAX, FirstSequence, KeptBatch, Producer, ProducerState};
 use klamm_model::{Offset, Timestamp};
 use klamm_record::checksum;
 

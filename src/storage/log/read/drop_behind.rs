@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::ReadPlan;
-use klamm_model::{lock, Offset};
-use klamm_platform::{platform, HUGE_PAGE_BYTES};
+use klamm_model::{Offset, lock};
+use klamm_platform::{HUGE_PAGE_BYTES, platform};
 
 /// The page cache drops only whole pages, and has none larger than this.
 const STEP_BYTES: u64 = HUGE_PAGE_BYTES as u64;

@@ -157,8 +157,8 @@ impl Extent {
 mod tests {
     use super::*;
     use crate::fs::FaultyFs;
-    use crate::log::tests::{append, batch, config, open};
     use crate::log::FirstBatch;
+    use crate::log::tests::{append, batch, config, open};
 
     /// Batches of many sizes in several segments, with several batches between two index entries.
     #[test]

@@ -8,7 +8,7 @@ use bytes::Bytes;
 
 use super::drop_behind::DropBehind;
 use super::{Buffer, FirstBatch, OffsetPosition};
-use klamm_model::{lock, Offset};
+use klamm_model::{Offset, lock};
 
 /// How many readers' positions are remembered.
 const HINTS_MAX: usize = 8;

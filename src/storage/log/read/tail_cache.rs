@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::super::direct::{count_read, DirectFile};
+use super::super::direct::{DirectFile, count_read};
 use super::{BatchHeader, BatchSearch, Check, LogError, ReadPlan};
 
 /// Less is copied, so that small responses, which are never evicted, hold no slabs.

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::super::tests::{append, batch, config, open, sync, DIR};
+use super::super::tests::{DIR, append, batch, config, open, sync};
 use super::*;
 use crate::fs::FaultyFs;
 

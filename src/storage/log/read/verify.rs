@@ -9,9 +9,9 @@ use std::time::Instant;
 
 use super::{Buffer, OffsetPosition, ReadPlan};
 use crate::fs::{File, VerifiedRange};
-use klamm_model::{lock, Offset};
-use klamm_record::checksum::crc32c_append;
+use klamm_model::{Offset, lock};
 use klamm_record::BatchHeader;
+use klamm_record::checksum::crc32c_append;
 
 const BUFFER_BYTES: usize = 128 << 10;
 /// Less is cheaper to copy.

@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
-use super::super::segment::{
-    remove_if_there, segment_path, SealedSegment, LOG_SUFFIX, SNAPSHOT_SUFFIX, SUFFIXES,
-};
 use super::super::LogError;
+use super::super::segment::{
+    LOG_SUFFIX, SNAPSHOT_SUFFIX, SUFFIXES, SealedSegment, remove_if_there, segment_path,
+};
 use super::Recovery;
 use crate::fs::TEMPORARY_SUFFIX;
 use klamm_model::Offset;

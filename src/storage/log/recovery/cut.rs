@@ -2,10 +2,10 @@
 
 use std::io;
 
-use super::super::salvage::{Reads, Salvager};
-use super::super::segment::{segment_path, OffsetPosition, LOG_SUFFIX};
-use super::super::torn::{classify, Invalid};
 use super::super::LogError;
+use super::super::salvage::{Reads, Salvager};
+use super::super::segment::{LOG_SUFFIX, OffsetPosition, segment_path};
+use super::super::torn::{Invalid, classify};
 use super::{Recovery, Tail};
 use crate::checkpoint::CHECKPOINT_FILE;
 use crate::fs::is_failed_sync;

@@ -3,12 +3,12 @@
 use super::super::indexer::Indexer;
 use super::super::scan::{Check, Step};
 use super::super::segment::{
-    segment_path, ActiveSegment, OffsetPosition, SealedSegment, LOG_SUFFIX,
+    ActiveSegment, LOG_SUFFIX, OffsetPosition, SealedSegment, segment_path,
 };
 use super::super::{LogError, Shutdown};
 use super::Recovery;
-use crate::fs::{is_unreadable, File};
-use klamm_model::{plural, LeaderEpoch, Offset};
+use crate::fs::{File, is_unreadable};
+use klamm_model::{LeaderEpoch, Offset, plural};
 
 /// A scanned segment, ready for appends.
 pub(super) struct ScannedSegment {

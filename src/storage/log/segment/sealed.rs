@@ -4,13 +4,13 @@ use std::io;
 use std::path::Path;
 use std::sync::{Arc, Mutex, OnceLock, RwLock};
 
+use super::super::LogError;
 use super::super::index::{Entry, IndexFile, OffsetEntry, Soundness, TimeEntry};
 use super::super::indexer::Indexer;
 use super::super::scan::Check;
-use super::super::LogError;
-use super::{relative, segment_path, LargestTimestamp, OffsetPosition, LOG_SUFFIX};
+use super::{LOG_SUFFIX, LargestTimestamp, OffsetPosition, relative, segment_path};
 use crate::fs::FileSystem;
-use klamm_model::{lock, read_lock, Offset, Timestamp};
+use klamm_model::{Offset, Timestamp, lock, read_lock};
 
 /// The result of checking a sealed segment's indexes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use super::*;
-use crate::checkpoint::{write_together, CheckpointJob, LoadedCheckpoint, CHECKPOINT_FILE};
+use crate::checkpoint::{CHECKPOINT_FILE, CheckpointJob, LoadedCheckpoint, write_together};
 use crate::fs::Io;
 
 const LOGS: usize = 3;

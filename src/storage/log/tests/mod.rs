@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::segment::LOG_SUFFIX;
 use super::*;
-use crate::fs::{create_dir_durably, FaultyFs, RealFs};
+use crate::fs::{FaultyFs, RealFs, create_dir_durably};
 use crate::log_marker::LogLocation;
 use klamm_record::{Batch, BatchBuilder, BatchHeader, Codec, ProducerStamp};
 

@@ -8,7 +8,7 @@ use std::sync::{Mutex, MutexGuard};
 use tempfile::TempDir;
 
 use super::*;
-use klamm_model::{lock, DirectIo};
+use klamm_model::{DirectIo, lock};
 use klamm_platform::platform;
 use klamm_record::checksum::crc32c;
 

@@ -4,7 +4,7 @@ use std::io::IoSlice;
 
 use super::*;
 use crate::fs::read_all;
-use crate::quarantine::{Quarantine, KEPT_DAYS};
+use crate::quarantine::{KEPT_DAYS, Quarantine};
 
 const CUTS: &str = "/data/quarantine/cuts/t-0";
 

@@ -1,7 +1,7 @@
 //! Tests of `timestamps`.
 
-use super::super::tests::{append, config, open, read_all_from};
 use super::super::LogConfig;
+use super::super::tests::{append, config, open, read_all_from};
 use super::*;
 use crate::fs::{FaultyFs, Random};
 use klamm_record::{BatchBuilder, Codec, ProducerStamp, TimestampType};

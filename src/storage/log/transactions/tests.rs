@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::fs::Random;
-use klamm_model::ErrorCode;
 use TransactionVersion::{V1, V2};
+use klamm_model::ErrorCode;
 
 fn producer(id: i64, epoch: i16) -> ProducerIdentity {
     ProducerIdentity { id, epoch }

@@ -15,7 +15,7 @@ use klamm_client::{Batches, Client, ClientError, Consumer, GroupOffsets};
 use klamm_model::{Backoff, Offset, Timestamp};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout, Instant};
+use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::assigned::{Assigned, Phase, Running, TaskId};
@@ -24,7 +24,7 @@ use super::input::Pause;
 use super::restore::{Job, Restorer};
 use super::topics::Topics;
 use super::writer::Writer;
-use super::{block_on, Status, RETRY_BACKOFF};
+use super::{RETRY_BACKOFF, Status, block_on};
 use crate::task::Outbox;
 use crate::{Error, Result};
 use rebalance::Losses;

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::rebalance::FETCH_WAIT;
 use super::Worker;
-use crate::runtime::assigned::{Running, REST_INTERVAL, TICK_INTERVAL};
+use super::rebalance::FETCH_WAIT;
 use crate::Result;
+use crate::runtime::assigned::{REST_INTERVAL, Running, TICK_INTERVAL};
 
 /// After a rest, a task with several inputs needs their current ends. Those arrive without ending a poll.
 const WAKING_INTERVAL: Duration = Duration::from_millis(2);

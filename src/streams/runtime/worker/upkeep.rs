@@ -6,8 +6,8 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::Worker;
-use crate::runtime::assigned::{Assigned, Phase, Running};
 use crate::runtime::Status;
+use crate::runtime::assigned::{Assigned, Phase, Running};
 use crate::state::Store;
 use crate::task::StoreId;
 use crate::{Error, Result};

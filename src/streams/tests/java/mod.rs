@@ -8,7 +8,7 @@ mod case;
 mod run;
 
 use crate::Counters;
-use case::{digest, Case};
+use case::{Case, digest};
 use run::Step;
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/streams/java");

@@ -3,9 +3,9 @@
 use std::io::{Seek, Write};
 use std::process::{Command, Stdio};
 
+use super::FOLDER;
 use super::builder::{build, parse, show, topic};
 use super::case::Case;
-use super::FOLDER;
 use crate::{Counters, Record, TestDriver};
 
 /// What has followed from one record.

@@ -8,7 +8,7 @@ use std::os::unix::process::CommandExt;
 use std::process::Command;
 
 use rustix::io::Errno;
-use rustix::process::{getpid, getppid, set_parent_process_death_signal, Pid, Signal};
+use rustix::process::{Pid, Signal, getpid, getppid, set_parent_process_death_signal};
 
 /// `libc` lacks these two. They are the same on x86-64 and ARM.
 const SYS_CACHESTAT: libc::c_long = 451;

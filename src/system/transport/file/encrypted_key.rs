@@ -10,8 +10,8 @@ use md5::{Digest, Md5};
 use pem::Pem;
 use rustls::pki_types::PrivateKeyDer;
 
-use super::pkcs12::Store;
 use super::DecryptError::{self, Unsupported, WrongPassword};
+use super::pkcs12::Store;
 
 pub const REMEDY: &str = "encrypt the key again with \"openssl pkcs8 -topk8 -v2 aes256\"";
 const PKCS8_LABEL: &str = "ENCRYPTED PRIVATE KEY";
@@ -63,7 +63,7 @@ fn traditional(
         _ => {
             return Err(Unsupported(format!(
                 "the cipher {cipher:?} isn't supported: {REMEDY}"
-            )))
+            )));
         }
     };
     let vector = hex::decode(vector).map_err(|_| damaged())?;

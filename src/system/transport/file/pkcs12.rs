@@ -5,7 +5,7 @@ use p12_keystore::{CertificateBag, Pkcs12Archive};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 
 use super::DecryptError;
-use crate::der::{value, EXPLICIT_0, INTEGER, OBJECT_ID, OCTET_STRING, SEQUENCE};
+use crate::der::{EXPLICIT_0, INTEGER, OBJECT_ID, OCTET_STRING, SEQUENCE, value};
 
 /// The first field of a file: the number 3.
 const VERSION: &[u8] = &[INTEGER, 1, 3];

@@ -101,11 +101,13 @@ fn pkcs12_files_are_key_stores_and_trust_stores() {
         unlocked(&store).trusted_pem().unwrap(),
         fs::read_to_string(pki.path("ca.crt")).unwrap()
     );
-    assert!(unlocked(&store)
-        .key()
-        .unwrap_err()
-        .to_string()
-        .contains("no private key"));
+    assert!(
+        unlocked(&store)
+            .key()
+            .unwrap_err()
+            .to_string()
+            .contains("no private key")
+    );
     pki.openssl(&format!("{export} -passout pass:"));
     assert_eq!(pki.read("out").with_key(&pki.read("out")).err(), None);
 }

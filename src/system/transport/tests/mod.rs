@@ -96,15 +96,19 @@ async fn a_client_accepts_only_its_authority_and_the_right_name() {
     let (another, _) = connect(&server, &pki.client(), HOST).await.unwrap();
     assert_ne!(accepted.channel_binding(), another.channel_binding());
 
-    assert!(connect(&server, &pki.client(), "other.example")
-        .await
-        .is_err());
+    assert!(
+        connect(&server, &pki.client(), "other.example")
+            .await
+            .is_err()
+    );
     assert!(connect(&server, &Pki::new().client(), HOST).await.is_err());
     let unknown = ServerTls::self_signed().unwrap();
     assert!(connect(&unknown, &pki.client(), HOST).await.is_err());
-    assert!(connect(&unknown, &ClientTls::unverified(), HOST)
-        .await
-        .is_ok());
+    assert!(
+        connect(&unknown, &ClientTls::unverified(), HOST)
+            .await
+            .is_ok()
+    );
 }
 
 #[tokio::test]
@@ -120,9 +124,11 @@ async fn a_server_refuses_foreign_and_expired_certificates_and_those_of_servers(
         pki.expired(ExtendedKeyUsagePurpose::ClientAuth),
         pki.authority.server(&[HOST.into()], DAY).unwrap(),
     ] {
-        assert!(connect(&server, &pki.client_with(&issued), HOST)
-            .await
-            .is_err());
+        assert!(
+            connect(&server, &pki.client_with(&issued), HOST)
+                .await
+                .is_err()
+        );
     }
 }
 
@@ -132,10 +138,12 @@ async fn a_handshake_is_limited_and_what_follows_it_is_not() {
     let server = ServerTls::load(&pki.files()).unwrap();
     let long = pki.authority.client(&"a".repeat(30_000), DAY).unwrap();
     let refused = connect(&server, &pki.client_with(&long), HOST).await;
-    assert!(refused
-        .unwrap_err()
-        .to_string()
-        .contains("more than 24576 bytes"));
+    assert!(
+        refused
+            .unwrap_err()
+            .to_string()
+            .contains("more than 24576 bytes")
+    );
 
     let (mut accepted, mut connected) = connect(&server, &pki.client(), HOST).await.unwrap();
     let (sent, mut received) = (vec![7; 100_000], vec![0; 100_000]);

@@ -7,16 +7,16 @@ use rcgen::{
     BasicConstraints, CertificateParams, GeneralSubtree, IsCa, Issuer, KeyPair, NameConstraints,
     SigningKey,
 };
+use rustls::ClientConfig;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::version::{TLS12, TLS13};
-use rustls::ClientConfig;
 use tokio_rustls::TlsConnector;
 use x509_parser::asn1_rs::{Any, FromDer};
 
 use super::*;
-use crate::der::{value, SEQUENCE};
+use crate::der::{SEQUENCE, value};
 
 const BIT_STRING: u8 = 0x03;
 const AUTHORITY: IsCa = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -180,10 +180,12 @@ async fn the_client_shows_a_certificate_of_version_1() {
     let mismatched = pki
         .client()
         .with_certificate(pki.path("client.crt"), pki.path("server.key"));
-    assert!(mismatched
-        .unwrap_err()
-        .to_string()
-        .contains("isn't the key"));
+    assert!(
+        mismatched
+            .unwrap_err()
+            .to_string()
+            .contains("isn't the key")
+    );
 }
 
 #[tokio::test]

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::placement::Placement;
 use crate::AdminError;
+use crate::placement::Placement;
 
 const VERSION: i32 = 1;
 

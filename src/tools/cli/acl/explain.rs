@@ -11,7 +11,7 @@ use klamm_protocol::explain_access::{
     REASON_ACL, REASON_AUTHORIZATION_OFF, REASON_NO_ACL, REASON_OPEN_RESOURCE, REASON_SUPER_USER,
 };
 
-use super::{resource, Listed, Who};
+use super::{Listed, Who, resource};
 use crate::connection::Bootstrap;
 use crate::error::CliError;
 use crate::output::{Output, Text};

@@ -1,9 +1,9 @@
 //! `klamm acl suggest`: turns what the brokers have denied, or would have denied, into ACLs.
 
-use klamm_admin::acls::{suggest, Omission};
+use klamm_admin::acls::{Omission, suggest};
 use klamm_model::{Acl, Resource};
 
-use super::{print_each, Who};
+use super::{Who, print_each};
 use crate::connection::Bootstrap;
 use crate::error::CliError;
 use crate::output::{counted, print, warn};

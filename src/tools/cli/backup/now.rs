@@ -79,13 +79,13 @@ pub async fn run(args: Args) -> Result<(), CliError> {
                 return Err(CliError::Negative(format!(
                     "everything is uploaded, but {}",
                     status.problems.join("; ")
-                )))
+                )));
             }
             (None, None) => {
                 return print(&format!(
                     "backed up the metadata and {}",
                     partitions(status.partitions.len())
-                ))
+                ));
             }
         };
         progress.wait(left, &status.problems).await?;

@@ -4,8 +4,8 @@ use serde::Serialize;
 
 use crate::connection::Bootstrap;
 use crate::error::CliError;
-use crate::output::{age, counted, partitions, size, thousands, Output, Table, Text};
-use klamm_inspect::remote::{by_topic, RemoteStatus, RemoteTopic};
+use crate::output::{Output, Table, Text, age, counted, partitions, size, thousands};
+use klamm_inspect::remote::{RemoteStatus, RemoteTopic, by_topic};
 use klamm_model::Timestamp;
 
 /// Show what is in the bucket, and what a disaster would lose at this moment

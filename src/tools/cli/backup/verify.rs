@@ -2,13 +2,13 @@
 
 use std::cell::Cell;
 
-use futures_util::{stream, StreamExt};
+use futures_util::{StreamExt, stream};
 use serde::Serialize;
 use tokio::runtime::Handle;
 
 use super::PROGRESS_INTERVAL;
 use crate::error::CliError;
-use crate::output::{counted, inform, partitions, size, Output, Text};
+use crate::output::{Output, Text, counted, inform, partitions, size};
 use crate::server::ConfigFile;
 use klamm_model::{ClusterId, PartitionId};
 use klamm_remote::{Archive, Backup, BucketError, Reader};
@@ -100,7 +100,7 @@ impl Verifier {
                     partitions: 0,
                     bytes: 0,
                     problems: vec![error.to_string()],
-                }
+                };
             }
         };
         let all = backup

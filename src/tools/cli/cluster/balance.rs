@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use crate::connection::Bootstrap;
 use crate::error::CliError;
-use crate::output::{counted, joined, or_dash, partitions, print, size, Output, Table, Text};
+use crate::output::{Output, Table, Text, counted, joined, or_dash, partitions, print, size};
 use klamm_protocol::describe_balance::{BrokerLoad, PlannedMove};
 use klamm_protocol::incremental_alter_configs::AlterConfigOp;
 

@@ -2,7 +2,7 @@
 //! metadata show no replica on the broker, so a script may remove the machine then.
 
 use klamm_admin::placement::{Brokers, Placement};
-use klamm_admin::{brokers, drain, AdminError};
+use klamm_admin::{AdminError, brokers, drain};
 use klamm_client::{Admin, ClientError};
 use klamm_model::BrokerId;
 

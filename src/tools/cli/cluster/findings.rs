@@ -3,7 +3,7 @@
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use crate::output::{or_dash, Table, Text};
+use crate::output::{Table, Text, or_dash};
 use klamm_admin::brokers::BROKER_TIMEOUT;
 use klamm_client::Admin;
 use klamm_model::BrokerId;

@@ -3,14 +3,14 @@
 mod settings;
 
 use std::env;
-use std::path::{absolute, Path, PathBuf};
+use std::path::{Path, PathBuf, absolute};
 
 use klamm_config::{
-    BucketUrl, Config, ConfigError, CredentialSource, Host, Listener, Remote, Secret, Settings,
-    GENERATED_SECRET_FILE,
+    BucketUrl, Config, ConfigError, CredentialSource, GENERATED_SECRET_FILE, Host, Listener,
+    Remote, Secret, Settings,
 };
 use klamm_model::plural;
-use klamm_node::{request_invitation, Invitation};
+use klamm_node::{Invitation, request_invitation};
 
 use crate::connection::block_on;
 use crate::error::CliError;
@@ -152,7 +152,9 @@ fn write_config(args: &Args) -> Result<PathBuf, CliError> {
 /// An invitation carries neither the store's secret nor any files.
 fn warn_of_bucket(remote: &Remote) {
     if remote.credentials == Some(CredentialSource::Static) {
-        warn("the config lacks remote.secret_access_key: add it, or set KLAMM__REMOTE__SECRET_ACCESS_KEY");
+        warn(
+            "the config lacks remote.secret_access_key: add it, or set KLAMM__REMOTE__SECRET_ACCESS_KEY",
+        );
     }
     let files = [
         &remote.backup_key_file,
@@ -238,7 +240,7 @@ fn toml(settings: &Settings) -> String {
         let lines = section
             .iter()
             .map(|((_, key), value)| format!("{key} = {value}\n"));
-        format!("[{}]\n{}", section[0].0 .0, String::from_iter(lines))
+        format!("[{}]\n{}", section[0].0.0, String::from_iter(lines))
     });
     Vec::from_iter(sections).join("\n")
 }

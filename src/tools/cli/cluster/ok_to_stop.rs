@@ -10,8 +10,8 @@ use crate::choices::duration;
 use crate::connection::Bootstrap;
 use crate::error::CliError;
 use crate::output::{inform, named, partitions, print};
-use klamm_admin::brokers::BROKER_TIMEOUT;
 use klamm_admin::AdminError;
+use klamm_admin::brokers::BROKER_TIMEOUT;
 use klamm_client::{Admin, PartitionMetadata, Resource, TopicMetadata};
 use klamm_model::{BrokerId, ErrorCode};
 

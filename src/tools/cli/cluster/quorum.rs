@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use serde::Serialize;
 use tokio::time::sleep;
 
-use crate::output::{age, or_dash, Table, Text};
+use crate::output::{Table, Text, age, or_dash};
 use klamm_client::{Admin, ClientError};
 use klamm_model::Timestamp;
 use klamm_protocol::describe_quorum::{DescribedPartition, ReplicaState};
@@ -36,7 +36,7 @@ pub async fn confirmed(admin: &Admin) -> Result<ShownQuorum, NoQuorum> {
         let quorum = match admin.describe_quorum().await {
             Ok(quorum) => ShownQuorum::new(quorum),
             Err(error) if error.code().is_some_and(|it| it.is_denial()) => {
-                return Err(NoQuorum::Denied)
+                return Err(NoQuorum::Denied);
             }
             Err(error) => return Err(NoQuorum::NoLeader(error)),
         };

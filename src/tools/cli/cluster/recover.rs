@@ -6,7 +6,7 @@ use std::io::stdin;
 use crate::connection::block_on;
 use crate::error::CliError;
 use crate::output::{inform, named, partitions, print};
-use crate::server::{failed, ConfigFile};
+use crate::server::{ConfigFile, failed};
 use klamm_model::BrokerId;
 use klamm_node::{Branch, OfflineCopy, Remains, StoppedNode};
 
@@ -52,7 +52,9 @@ pub fn recover(args: &Args) -> Result<(), CliError> {
     ))?;
     if !others.is_empty() {
         let others = named("node", &others);
-        print(&format!("Stop {others}, and before the next start run there: klamm cluster recover --config FILE --follow {branch}"))?;
+        print(&format!(
+            "Stop {others}, and before the next start run there: klamm cluster recover --config FILE --follow {branch}"
+        ))?;
     }
     print(&format!(
         "If a lost node still has the logs of partitions without a leader, run there before any unclean election: \

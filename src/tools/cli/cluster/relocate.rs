@@ -2,7 +2,7 @@
 
 use crate::error::CliError;
 use crate::output::print;
-use crate::server::{failed, ConfigFile};
+use crate::server::{ConfigFile, failed};
 use klamm_config::ClusterNodes;
 
 #[derive(Debug, clap::Args)]
@@ -20,7 +20,9 @@ pub struct Args {
 
 pub fn relocate(args: &Args) -> Result<(), CliError> {
     if args.file.load()?.remote.url.is_some() && !args.take_over_bucket {
-        return Err(CliError::failed("a copy of a cluster must not share its bucket: if the cluster only moves, or remote.url is a copy too, add --take-over-bucket"));
+        return Err(CliError::failed(
+            "a copy of a cluster must not share its bucket: if the cluster only moves, or remote.url is a copy too, add --take-over-bucket",
+        ));
     }
     let node = args.file.stopped_node()?;
     let (id, directory) = (node.id(), node.directory().display().to_string());

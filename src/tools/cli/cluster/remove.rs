@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 
 use tokio::time::sleep;
 
-use klamm_admin::placement::{changed, evacuate, Brokers};
-use klamm_admin::{brokers, reassignment, AdminError};
+use klamm_admin::placement::{Brokers, changed, evacuate};
+use klamm_admin::{AdminError, brokers, reassignment};
 use klamm_client::Admin;
 use klamm_model::BrokerId;
 

@@ -9,7 +9,7 @@ use super::quorum::{self, NoQuorum, ShownQuorum};
 use super::{certificates, cordon, findings};
 use crate::connection::Bootstrap;
 use crate::error::CliError;
-use crate::output::{age, counted, or_dash, partitions, Output, Table, Text};
+use crate::output::{Output, Table, Text, age, counted, or_dash, partitions};
 use klamm_admin::brokers::BROKER_TIMEOUT;
 use klamm_client::PartitionMetadata;
 use klamm_model::{Operation, Resource};

@@ -8,10 +8,10 @@ use tokio::time::sleep;
 
 use crate::connection::Bootstrap;
 use crate::error::CliError;
-use crate::output::{counted, inform, partitions, size, Output, Text};
+use crate::output::{Output, Text, counted, inform, partitions, size};
 use klamm_client::{Admin, ClientError, PartitionMetadata};
 use klamm_model::{BrokerId, ErrorCode, Offset};
-use klamm_protocol::describe_integrity::{Finding, DAMAGED, UNCHECKED};
+use klamm_protocol::describe_integrity::{DAMAGED, Finding, UNCHECKED};
 use klamm_protocol::verify_log::{Request, Response};
 
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);

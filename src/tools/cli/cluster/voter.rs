@@ -78,7 +78,7 @@ pub async fn ids(admin: &Admin) -> Result<Vec<BrokerId>, CliError> {
                     .current_voters
                     .iter()
                     .map(|it| it.replica_id)
-                    .collect())
+                    .collect());
             }
         }
     }

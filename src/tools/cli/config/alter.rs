@@ -5,8 +5,8 @@ use klamm_inspect::commands::DELETING_SETTINGS;
 use klamm_inspect::units::age;
 use klamm_protocol::incremental_alter_configs::AlterConfigOp;
 
-use super::show::{find, settings_of, Setting};
 use super::Owner;
+use super::show::{Setting, find, settings_of};
 use crate::choices::setting;
 use crate::connection::Bootstrap;
 use crate::error::CliError;

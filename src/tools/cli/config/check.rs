@@ -3,7 +3,7 @@
 use klamm_config::without_defaults;
 
 use crate::error::CliError;
-use crate::output::{start_logging, Output, Text};
+use crate::output::{Output, Text, start_logging};
 use crate::server::ConfigFile;
 
 #[derive(Debug, clap::Args)]

@@ -10,7 +10,7 @@ use super::chosen_brokers;
 use super::show::settings_of_brokers;
 use crate::connection::Bootstrap;
 use crate::error::CliError;
-use crate::output::{joined, or_dash, Output, Table};
+use crate::output::{Output, Table, joined, or_dash};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {

@@ -14,10 +14,10 @@ use klamm_protocol::describe_configs::{
     SOURCE_DYNAMIC_GROUP_CONFIG,
 };
 
-use super::{chosen_brokers, Owner};
+use super::{Owner, chosen_brokers};
 use crate::connection::Bootstrap;
 use crate::error::CliError;
-use crate::output::{joined, or_dash, warn, Output, Table};
+use crate::output::{Output, Table, joined, or_dash, warn};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {

@@ -7,7 +7,7 @@ use klamm_rest::RestError;
 
 use super::client::ConnectClient;
 use super::definition::{Definition, Overrides};
-use super::{status, Target};
+use super::{Target, status};
 use crate::error::CliError;
 use crate::output::{print, warn};
 
@@ -43,7 +43,7 @@ pub async fn run(args: &Args) -> Result<(), CliError> {
         args.overrides.apply(&mut definition.config);
         match (validate(&client, definition).await, args.files.get(index)) {
             (Err(CliError::Usage(reason)), Some(file)) => {
-                return Err(CliError::Usage(format!("{}: {reason}", file.display())))
+                return Err(CliError::Usage(format!("{}: {reason}", file.display())));
             }
             (validated, _) => validated?,
         }

@@ -6,7 +6,7 @@ use klamm_model::Timestamp;
 use klamm_rest::{Endpoint, Method, Request, RestError};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 /// A connector's keys and their values. Java allows null.
 pub type Config = BTreeMap<String, Option<String>>;

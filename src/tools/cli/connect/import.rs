@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use klamm_rest::{Endpoint, Method};
 
 use super::client::{Config, ConnectClient, Offsets};
-use super::definition::{parse_properties, read_input, Definition, Overrides};
-use super::{apply, java_topics, status, Url};
+use super::definition::{Definition, Overrides, parse_properties, read_input};
+use super::{Url, apply, java_topics, status};
 use crate::connection::Bootstrap;
 use crate::error::CliError;
 use crate::output::{print_with, warn};

@@ -4,9 +4,9 @@ use std::path::PathBuf;
 
 use klamm_rest::{Method, RestError};
 
+use super::Named;
 use super::client::Offsets;
 use super::definition::read_input;
-use super::Named;
 use crate::error::CliError;
 use crate::output::{Output, Table};
 
@@ -28,15 +28,13 @@ pub struct Args {
 
 pub async fn run(args: &Args) -> Result<(), CliError> {
     let (client, name) = (args.connector.target.client()?, &args.connector.name);
-    let advise = |error| {
-        match error {
+    let advise = |error| match error {
         RestError::Refused(400, reason) if reason.contains("must be in the STOPPED state") => {
             CliError::failed(format!(
                 "only the offsets of a stopped connector can be changed: run `klamm connect stop {name}` first"
             ))
         }
         error => error.into(),
-    }
     };
     if let Some(file) = &args.alter {
         let offsets: Result<Offsets, _> = serde_json::from_str(&read_input(file)?);

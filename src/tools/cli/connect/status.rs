@@ -2,13 +2,13 @@
 
 use std::time::{Duration, Instant};
 
-use klamm_model::{plural, Timestamp};
+use klamm_model::{Timestamp, plural};
 use klamm_rest::RestError;
 
 use super::client::{ConnectClient, State, Status};
 use super::{Listing, Named};
 use crate::error::CliError;
-use crate::output::{or_dash, print, Output, Table, Text};
+use crate::output::{Output, Table, Text, or_dash, print};
 
 /// The states in which a connector stays by itself, unless it fails.
 pub const SETTLED: &[&str] = &["RUNNING", "PAUSED", "STOPPED"];
@@ -69,7 +69,7 @@ pub async fn wait_for(client: &ConnectClient, name: &str, states: &[&str]) -> Re
             Ok(status) => match status.unsettled(states) {
                 None => return print(&status.summary()),
                 Some(part) if is_late || status.has_given_up(part) => {
-                    return Err(CliError::failed(status.problem(part)))
+                    return Err(CliError::failed(status.problem(part)));
                 }
                 Some(_) => {}
             },

@@ -6,13 +6,13 @@ use std::time::{Duration, Instant};
 
 use klamm_client::{Admin, ClientError, Consumer, ConsumerConfig, StartAt};
 use klamm_command::ends::Offsets;
-use klamm_inspect::records::{check_not_timestamp, readable_ranges, Order};
+use klamm_inspect::records::{Order, check_not_timestamp, readable_ranges};
 use klamm_model::{Offset, TopicId};
 
 use super::printer::Printer;
-use super::{ends, Args};
+use super::{Args, ends};
 use crate::error::CliError;
-use crate::output::{warn, Stdout};
+use crate::output::{Stdout, warn};
 
 /// With --follow, how often the command looks for new partitions and deleted topics.
 const TOPICS_CHECK_INTERVAL: Duration = Duration::from_secs(2);

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use klamm_client::{Admin, StartAt};
-use klamm_command::ends::{committed_ends, offsets_at, Offsets};
+use klamm_command::ends::{Offsets, committed_ends, offsets_at};
 use klamm_inspect::records;
 use klamm_model::Offset;
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;

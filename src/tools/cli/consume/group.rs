@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::future::Future;
-use std::pin::{pin, Pin};
+use std::pin::{Pin, pin};
 use std::time::Duration;
 
-use super::printer::Printer;
 use super::Args;
+use super::printer::Printer;
 use crate::error::CliError;
 use crate::output::Stdout;
 use crate::signals::stop_signal;

@@ -11,7 +11,7 @@ use klamm_record::RecordView;
 use super::format::Format;
 use super::{Args, Form};
 use crate::error::CliError;
-use crate::output::{escape, warn, Stdout};
+use crate::output::{Stdout, escape, warn};
 
 pub struct Printer<'a> {
     out: &'a mut Stdout,

@@ -5,7 +5,7 @@ use std::time::Duration;
 use std::{env, io};
 
 use rustix::process::Signal;
-use tokio::time::{sleep, timeout, Instant};
+use tokio::time::{Instant, sleep, timeout};
 
 use klamm_client::{Admin, Client, ClientError, ConfigScope};
 use klamm_dev::{Addresses, Node};
@@ -15,7 +15,7 @@ use klamm_rest::Endpoint;
 use super::directory::Directory;
 use super::node::NodeProcess;
 use super::port::{self, Port};
-use super::settings::{voter_count, Settings};
+use super::settings::{Settings, voter_count};
 use crate::error::CliError;
 use crate::health;
 
@@ -121,7 +121,7 @@ impl Cluster {
         let described = match timeout(ATTEMPT_TIMEOUT, describe).await {
             Ok(Ok(described)) => described,
             Ok(Err(error)) if error.is_unknown_topic() || !error.is_retriable() => {
-                return Err(error.into())
+                return Err(error.into());
             }
             _ => return Ok(None),
         };

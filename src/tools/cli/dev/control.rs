@@ -11,7 +11,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::time::{sleep, timeout, Instant};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::cluster::{Cluster, WAIT_MAX};
 use crate::error::CliError;
@@ -136,7 +136,7 @@ async fn carry_out(action: Action, cluster: &mut Cluster) -> Result<Reply, CliEr
         Action::Resume(Target { node }) => cluster.node(node)?.resume()?,
         Action::Restart(Target { node }) => cluster.restart(node).await?,
         Action::Leader { topic, partition } => {
-            return cluster.leader(&topic, partition).await.map(Reply::Leader)
+            return cluster.leader(&topic, partition).await.map(Reply::Leader);
         }
     }
     Ok(Reply::Done)

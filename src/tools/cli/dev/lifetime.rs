@@ -1,19 +1,19 @@
 //! What ends `klamm dev`: a signal, or the end of its parent or of the user's command.
 
 use std::io::{self, ErrorKind};
-use std::os::unix::process::{parent_id, ExitStatusExt};
+use std::os::unix::process::{ExitStatusExt, parent_id};
 use std::process::{Child, Command, ExitCode, ExitStatus};
 use std::thread;
 use std::time::Duration;
 
-use rustix::process::{getpid, kill_process, Pid, Signal};
-use signal_hook::iterator::exfiltrator::WithOrigin;
+use rustix::process::{Pid, Signal, getpid, kill_process};
 use signal_hook::iterator::SignalsInfo;
+use signal_hook::iterator::exfiltrator::WithOrigin;
 use signal_hook::low_level::emulate_default_handler;
 use signal_hook::low_level::siginfo::Origin;
 use tokio::signal::unix::{self, SignalKind};
 use tokio::sync::mpsc;
-use tokio::time::{sleep, sleep_until, timeout, Instant};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use klamm_platform::platform;
 

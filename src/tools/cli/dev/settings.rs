@@ -25,8 +25,17 @@ pub fn parse(text: &str) -> Result<(String, String), String> {
     let key = key.trim().to_lowercase().replace("__", ".");
     match Vec::from_iter(key.split('.'))[..] {
         ["node", "id" | "data_dir", ..]
-        | ["cluster", "nodes" | "voters" | "voter_count" | "secret" | "secret_file", ..]
-        | ["listeners", "kafka" | "native" | "http" | "peer", "bind" | "advertised" | "enabled" | "protocol", ..]
+        | [
+            "cluster",
+            "nodes" | "voters" | "voter_count" | "secret" | "secret_file",
+            ..,
+        ]
+        | [
+            "listeners",
+            "kafka" | "native" | "http" | "peer",
+            "bind" | "advertised" | "enabled" | "protocol",
+            ..,
+        ]
         | ["listeners", "native" | "http", "tls" | "authentication"] => Err(format!(
             "`klamm dev` depends on {key}. To change it, use `klamm server`"
         )),
@@ -87,11 +96,7 @@ fn without_typo(key: &str, error: &ConfigError) -> Option<String> {
 
 /// How many of the nodes vote on the metadata. They are the first ones.
 pub fn voter_count(nodes: usize) -> usize {
-    if nodes < 3 {
-        1
-    } else {
-        3
-    }
+    if nodes < 3 { 1 } else { 3 }
 }
 
 impl Settings {

@@ -6,10 +6,10 @@ use serde::Serialize;
 
 use crate::connection::Bootstrap;
 use crate::error::CliError;
-use crate::output::{or_dash, DetailedOutput, Table, Text};
+use crate::output::{DetailedOutput, Table, Text, or_dash};
 use klamm_client::{Admin, PartitionLag};
 use klamm_inspect::brokers;
-use klamm_inspect::diagnosis::{diagnose, Diagnosis};
+use klamm_inspect::diagnosis::{Diagnosis, diagnose};
 use klamm_inspect::names::closest;
 
 /// Shorter times are shown with tenths of a second.

@@ -7,7 +7,7 @@ use klamm_mirror::{Mirror, Registries, Selection, Settings, SourceConfig};
 
 use crate::connection::Bootstrap;
 use crate::error::CliError;
-use crate::profile::{read_password, Profile};
+use crate::profile::{Profile, read_password};
 
 const PASSWORD_VARIABLE: &str = "KLAMM_SOURCE_PASSWORD";
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use klamm_mirror::{GroupReport, Report, TopicState, Verdict};
 
-use crate::output::{counted, thousands, Table, Text};
+use crate::output::{Table, Text, counted, thousands};
 
 const MEGABYTE: f64 = 1e6;
 

@@ -7,7 +7,7 @@ use super::machine::noise;
 use crate::choices::Acks;
 use crate::error::CliError;
 use klamm_model::Timestamp;
-use klamm_protocol::{produce, Records};
+use klamm_protocol::{Records, produce};
 use klamm_record::{BatchBuilder, Codec, ProducerStamp};
 
 /// Values are slices of a pool with this many start positions.

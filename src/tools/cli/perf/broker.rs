@@ -1,6 +1,6 @@
 //! CPU and memory use of a broker on this machine. They are only available on Linux.
 
-use std::sync::mpsc::{channel, RecvTimeoutError, Sender};
+use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::thread;
 use std::time::{Duration, Instant};
 

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
 use std::time::Duration;
 
-use rustix::process::{getrlimit, setrlimit, Resource, Rlimit};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde::Serialize;
 
 use super::broker::{Broker, Usage};
@@ -14,7 +14,7 @@ use super::report::lines;
 use super::target::Target;
 use super::wire::Wire;
 use crate::error::CliError;
-use crate::output::{counted, thousands, Output, Text};
+use crate::output::{Output, Text, counted, thousands};
 use klamm_model::Offset;
 use klamm_protocol::{fetch, list_offsets};
 

@@ -7,14 +7,14 @@ use bytes::Bytes;
 use clap::ValueEnum;
 use serde::Serialize;
 
-use super::broker::{usage_rows, Broker, Usage};
+use super::broker::{Broker, Usage, usage_rows};
 use super::offsets::offsets;
 use super::report::{lines, mb_per_s, rate_row};
 use super::spread::on_connections;
 use super::target::Target;
-use super::wire::{check, Wire};
+use super::wire::{Wire, check};
 use crate::error::CliError;
-use crate::output::{per_second, thousands, Output, Text};
+use crate::output::{Output, Text, per_second, thousands};
 use klamm_model::{LeaderEpoch, Offset, TopicId};
 use klamm_protocol::fetch;
 use klamm_protocol::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};

@@ -4,7 +4,7 @@ use super::report::lines;
 use super::writing::{Load, Writing, Written};
 use crate::choices::Acks;
 use crate::error::CliError;
-use crate::output::{partitions, thousands, Text};
+use crate::output::{Text, partitions, thousands};
 use klamm_record::Codec;
 
 /// So high that the limit never slows an open loop down: a broker this far behind has failed.

@@ -11,13 +11,13 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use rustix::time::{clock_gettime, ClockId};
+use rustix::time::{ClockId, clock_gettime};
 use serde::Serialize;
 
-use super::report::{lines, CpuCost, Latencies, Percentiles, Rate};
+use super::report::{CpuCost, Latencies, Percentiles, Rate, lines};
 use crate::error::CliError;
 use crate::output::{Output, Text};
-use klamm_platform::{platform, HUGE_PAGE_BYTES};
+use klamm_platform::{HUGE_PAGE_BYTES, platform};
 
 const MIB: usize = 1024 * 1024;
 /// Data written or sent in each round.

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use super::spread::Share;
 use super::target::Topic;
-use super::wire::{check, Wire};
+use super::wire::{Wire, check};
 use crate::error::CliError;
 use klamm_model::{LeaderEpoch, Offset, Timestamp};
 use klamm_protocol::list_offsets;

@@ -3,11 +3,11 @@
 use serde::Serialize;
 
 use super::machine::Disk;
-use super::report::{lines, mb_per_s, rate_row, Rate};
+use super::report::{Rate, lines, mb_per_s, rate_row};
 use super::writing::{Load, Writing, Written};
 use crate::choices::Compression;
 use crate::error::CliError;
-use crate::output::{thousands, Text};
+use crate::output::{Text, thousands};
 
 /// Upper limit for a record's size in a batch beyond its value.
 const RECORD_OVERHEAD_BYTES: usize = 24;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use hdrhistogram::Histogram;
 use serde::Serialize;
 
-use crate::output::{thousands, Text};
+use crate::output::{Text, thousands};
 
 /// Latencies are recorded from 1 µs to a minute, with three significant digits.
 const LATENCY_US_MAX: u64 = 60_000_000;

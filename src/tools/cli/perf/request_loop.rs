@@ -6,7 +6,7 @@
 //! that piled up meanwhile (coordinated omission).
 
 use std::collections::HashMap;
-use std::sync::mpsc::{channel, Receiver, Sender};
+use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -132,8 +132,8 @@ mod tests {
     use super::*;
     use klamm_model::ErrorCode;
     use klamm_protocol::{
-        api_versions, decode_request, describe_cluster, encode_response, split_frame, Request,
-        Response, FRAME_BYTES_MAX,
+        FRAME_BYTES_MAX, Request, Response, api_versions, decode_request, describe_cluster,
+        encode_response, split_frame,
     };
 
     /// A broker that holds back its responses until `hold` requests wait, then answers them in reverse

@@ -7,8 +7,8 @@ use std::sync::{Arc, Mutex};
 use bytes::{Buf, BytesMut};
 
 use klamm_model::lock;
-use klamm_transport::rustls::ClientConnection;
 use klamm_transport::ClientTls;
+use klamm_transport::rustls::ClientConnection;
 
 /// The least that is read with each system call under TLS: one record.
 const READ_BYTES_MIN: usize = 17 * 1024;

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use super::wire::Wire;
-use crate::connection::{block_on, Bootstrap};
+use crate::connection::{Bootstrap, block_on};
 use crate::error::CliError;
 use crate::output::{partitions, warn};
 use klamm_client::{Admin, ClientConfig, NewTopic, PartitionMetadata, Security};

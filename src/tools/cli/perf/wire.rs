@@ -16,8 +16,8 @@ use klamm_client::{Credentials, Security};
 use klamm_model::ErrorCode;
 use klamm_protocol::frame::FRAME_LENGTH_BYTES;
 use klamm_protocol::{
-    api_versions, decode_response, encode_request, sasl_authenticate, sasl_handshake, split_frame,
-    Api, Opaque, RequestHeader, Segments, FRAME_BYTES_MAX,
+    Api, FRAME_BYTES_MAX, Opaque, RequestHeader, Segments, api_versions, decode_response,
+    encode_request, sasl_authenticate, sasl_handshake, split_frame,
 };
 
 const CLIENT_ID: &str = "klamm-perf";

@@ -6,18 +6,18 @@ use std::time::{Duration, Instant};
 
 use serde::Serialize;
 
-use super::batches::{error_in, Batches};
-use super::broker::{usage_rows, Broker, Usage};
-use super::machine::{measure_disk, Disk};
+use super::batches::{Batches, error_in};
+use super::broker::{Broker, Usage, usage_rows};
+use super::machine::{Disk, measure_disk};
 use super::offsets::Ends;
 use super::report::{Latencies, Percentiles};
 use super::request_loop::{closed_loop, open_loop};
-use super::spread::{on_connections, Connection};
+use super::spread::{Connection, on_connections};
 use super::target::Target;
 use super::wire::Wire;
 use crate::choices::Acks;
 use crate::error::CliError;
-use crate::output::{counted, per_second, Output};
+use crate::output::{Output, counted, per_second};
 use klamm_protocol::{metadata, produce};
 use klamm_record::Codec;
 

@@ -2,7 +2,7 @@
 
 use std::io::Read;
 
-use super::{read_entries, refused, source_name, watched, Args, Encoding, Limits, Placement};
+use super::{Args, Encoding, Limits, Placement, read_entries, refused, source_name, watched};
 use crate::error::CliError;
 use crate::output::{counted, inform, warn};
 use klamm_client::ProducerRecord;
@@ -54,7 +54,9 @@ pub async fn append(
                 .flatten()
                 .find(|it| *it != 0)
             {
-                warn(&format!("the key {key} stays in partition {other}, since --expect-offset writes to partition 0 unless --partition names another"));
+                warn(&format!(
+                    "the key {key} stays in partition {other}, since --expect-offset writes to partition 0 unless --partition names another"
+                ));
             }
         }
     }

@@ -6,8 +6,8 @@ use bytes::Bytes;
 use klamm_inspect::records::Formats;
 use klamm_serdes::{Encoder, RecordPart, Schema};
 
-use super::entry::{Content, Entry};
 use super::Args;
+use super::entry::{Content, Entry};
 use crate::error::CliError;
 use crate::schema::read_schema;
 

@@ -6,7 +6,7 @@ use klamm_client::ProducerRecord;
 use klamm_model::Timestamp;
 use klamm_record::Header;
 
-use super::{refused, Args};
+use super::{Args, refused};
 use crate::error::CliError;
 
 #[derive(Debug, Default, PartialEq)]

@@ -9,9 +9,9 @@ use indicatif::{ProgressBar, ProgressStyle};
 use tokio::sync::mpsc;
 
 use super::entry::Entry;
-use super::{csv, json_lines, plain_lines, Args, Encoding, Input, LINE_BYTES_MAX};
+use super::{Args, Encoding, Input, LINE_BYTES_MAX, csv, json_lines, plain_lines};
 use crate::error::CliError;
-use crate::lines::{is_utf_16, Lines};
+use crate::lines::{Lines, is_utf_16};
 
 /// The reading thread sends chunks of entries, and may be this many chunks ahead.
 const CHUNK_ENTRIES_MAX: usize = 4096;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use base64::prelude::{Engine, BASE64_STANDARD};
+use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -10,7 +10,7 @@ use serde_json::value::RawValue;
 use klamm_model::Timestamp;
 
 use super::entry::{Content, Entry};
-use super::input::{Outbox, Parser, BYTE_ORDER_MARK};
+use super::input::{BYTE_ORDER_MARK, Outbox, Parser};
 
 pub struct JsonLines;
 

@@ -8,7 +8,7 @@ use klamm_model::{Operation, Timestamp};
 use klamm_record::{BatchBuilder, BatchHeader, ProducerStamp};
 
 use super::entry::Entry;
-use super::{source_name, Args};
+use super::{Args, source_name};
 use crate::output::warn;
 
 pub struct Limits {
@@ -60,7 +60,12 @@ impl Limits {
             warn(&format!(
                 "{}: line {} has a timestamp from {} ago, but the topic's retention is {}, so such records may be deleted at \
                  any moment. To keep them: klamm topic alter {} --config retention.ms=forever",
-            source_name(args), entry.line, age(age_ms), age(retention_ms), args.topic));
+                source_name(args),
+                entry.line,
+                age(age_ms),
+                age(retention_ms),
+                args.topic
+            ));
         }
     }
 

@@ -8,13 +8,13 @@ use clap::ValueEnum;
 use tokio::time::timeout;
 
 use super::entry::Entry;
-use super::{refused, Args, Encoding, Partitioner};
+use super::{Args, Encoding, Partitioner, refused};
 use crate::error::CliError;
 use crate::output::warn;
 use crate::suggest;
 use klamm_client::{Client, ProducerRecord};
 use klamm_inspect::records::{
-    locate_keys, readable_ranges, Budget, Decoding, Filter, Order, Record, Search,
+    Budget, Decoding, Filter, Order, Record, Search, locate_keys, readable_ranges,
 };
 use klamm_model::{Operation, Resource};
 
@@ -78,7 +78,9 @@ impl<'a> Placement<'a> {
     async fn locate(&mut self, encoding: &Encoding) -> Result<(), CliError> {
         let (args, topic) = (self.args, &self.args.topic);
         if !self.may_read().await {
-            warn(&format!("this user may not read topic {topic}, so the keys are assumed to be where murmur2 puts them; see {OPTIONS}"));
+            warn(&format!(
+                "this user may not read topic {topic}, so the keys are assumed to be where murmur2 puts them; see {OPTIONS}"
+            ));
             return Ok(());
         }
         let encode = |entry: Entry| {
@@ -148,7 +150,9 @@ impl<'a> Placement<'a> {
             Some(other) => format!("add --partitioner {other:?}").to_lowercase(),
             None => "--tombstone finds a key wherever it is".into(),
         };
-        warn(&format!("the keys of topic {topic} aren't where murmur2 puts them, so these tombstones may miss them; {remedy}"));
+        warn(&format!(
+            "the keys of topic {topic} aren't where murmur2 puts them, so these tombstones may miss them; {remedy}"
+        ));
     }
 
     async fn count(&self) -> Result<usize, CliError> {

@@ -3,9 +3,9 @@
 use bytes::{Buf, Bytes};
 
 use super::entry::{Content, Entry};
-use super::input::{Outbox, Parser, BYTE_ORDER_MARK};
+use super::input::{BYTE_ORDER_MARK, Outbox, Parser};
 use super::separator::KeySeparator;
-use super::{source_name, Args};
+use super::{Args, source_name};
 use crate::output::warn;
 
 pub struct PlainLines {

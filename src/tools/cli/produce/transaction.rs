@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use indicatif::ProgressBar;
 
-use super::{answered_of, read_entries, send_all, watched, Args, Encoding, Limits, Placement};
+use super::{Args, Encoding, Limits, Placement, answered_of, read_entries, send_all, watched};
 use crate::error::CliError;
 use crate::output::{counted, inform, per_second, thousands, warn};
 use crate::suggest;
@@ -37,7 +37,7 @@ pub async fn produce(
         Err(error) => {
             return Err(missing_right(args, &client)
                 .await
-                .unwrap_or_else(|| failed(error)))
+                .unwrap_or_else(|| failed(error)));
         }
     };
     let start = Instant::now();

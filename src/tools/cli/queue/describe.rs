@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use crate::connection::Bootstrap;
 use crate::error::CliError;
-use crate::output::{counted, or_dash, Output, Table, Text};
+use crate::output::{Output, Table, Text, counted, or_dash};
 use klamm_client::Admin;
 use klamm_inspect::dead_letters::DeadLetters;
 

@@ -8,9 +8,9 @@ use crate::error::CliError;
 use crate::output::{counted, print, warn};
 use klamm_client::raw::Raw;
 use klamm_client::{Client, DeliveryFuture, Producer, ProducerConfig, ProducerRecord};
-use klamm_inspect::dead_letters::{origin, redrive_group, DeadLetters, READ_BYTES};
+use klamm_inspect::dead_letters::{DeadLetters, READ_BYTES, origin, redrive_group};
 use klamm_model::queue::{DEAD_LETTER_HEADER_PREFIX, DEAD_LETTER_TOPIC_CONFIG};
-use klamm_model::{Offset, KEEP_OFFSET};
+use klamm_model::{KEEP_OFFSET, Offset};
 use klamm_protocol::offset_commit::{self, OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use klamm_record::RecordView;
 

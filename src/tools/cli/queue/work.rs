@@ -73,7 +73,9 @@ pub async fn run(args: Args) -> Result<(), CliError> {
     }
     let mut queue = client.queue_consumer(group, &[&args.topic]).await?;
     if let Ok(None) = dead_letters::topic_of(&admin, group).await {
-        warn(&format!("records that keep failing will be skipped, unless you run `klamm config set --group {group} {DEAD_LETTER_TOPIC_CONFIG}=dlq.NAME`"));
+        warn(&format!(
+            "records that keep failing will be skipped, unless you run `klamm config set --group {group} {DEAD_LETTER_TOPIC_CONFIG}=dlq.NAME`"
+        ));
     }
     let outcome = work(&args, &mut queue).await;
     queue.close().await;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use klamm_inspect::quotas::{bytes, percent, rate, unlimited};
-use klamm_model::{quota_value, QuotaEntity, QuotaKind};
+use klamm_model::{QuotaEntity, QuotaKind, quota_value};
 
 use crate::error::CliError;
 

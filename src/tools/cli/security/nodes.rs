@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use super::ADMIN;
-use crate::client_files::{toml_string, CA_FILE};
+use crate::client_files::{CA_FILE, toml_string};
 use crate::error::CliError;
 use crate::profile::Profile;
 use klamm_config::{ClusterNode, ClusterNodes, Config};

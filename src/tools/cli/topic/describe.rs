@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use klamm_admin::transactions::{find_unstable, Unstable};
+use klamm_admin::transactions::{Unstable, find_unstable};
 use klamm_client::{Admin, ClientError, PartitionMetadata, Resource};
 use klamm_inspect::records::readable_ranges;
 use klamm_inspect::remote::{RemoteStatus, RemoteTopic};
@@ -14,7 +14,7 @@ use crate::backup::behind;
 use crate::config::source_name;
 use crate::connection::Bootstrap;
 use crate::error::CliError;
-use crate::output::{joined, or_dash, size, warn, Output, Table, Text};
+use crate::output::{Output, Table, Text, joined, or_dash, size, warn};
 use crate::suggest;
 
 #[derive(Debug, clap::Args)]

@@ -8,7 +8,7 @@ use klamm_inspect::usage::Usage;
 
 use crate::connection::Bootstrap;
 use crate::error::CliError;
-use crate::output::{or_dash, size, DetailedOutput, Table};
+use crate::output::{DetailedOutput, Table, or_dash, size};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {

@@ -1,6 +1,6 @@
 //! `klamm topic replicate`: gives the topics of a cluster that has grown more replicas.
 
-use klamm_admin::{brokers, placement, reassignment, AdminError};
+use klamm_admin::{AdminError, brokers, placement, reassignment};
 
 use crate::cluster::cordon::without_cordoned;
 use crate::connection::Bootstrap;

@@ -5,7 +5,7 @@ use serde::Serialize;
 use super::millis_since;
 use crate::connection::Bootstrap;
 use crate::error::CliError;
-use crate::output::{age, partitions, Output, Table, Text};
+use crate::output::{Output, Table, Text, age, partitions};
 use klamm_admin::transactions::find_hanging;
 use klamm_client::OpenTransaction;
 use klamm_model::Timestamp;

@@ -7,7 +7,7 @@ use klamm_protocol::sasl::random_token;
 use crate::client_files;
 use crate::connection::Bootstrap;
 use crate::error::CliError;
-use crate::profile::{read_password, Profile};
+use crate::profile::{Profile, read_password};
 
 #[derive(Debug, clap::Args)]
 pub struct LoginArgs {

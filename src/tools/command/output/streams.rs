@@ -11,7 +11,7 @@ use std::os::fd::AsFd;
 
 use serde::Serialize;
 
-use super::{escape, Text};
+use super::{Text, escape};
 use crate::error::CliError;
 
 const BUFFER_BYTES: usize = 256 * 1024;

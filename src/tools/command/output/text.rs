@@ -1,6 +1,6 @@
 //! Text of several lines for people: sentences and tables.
 
-use comfy_table::{presets, CellAlignment};
+use comfy_table::{CellAlignment, presets};
 
 /// Lines of output. A string is always one line, so a newline in a user's text can't add another.
 #[derive(Debug, Default, PartialEq, Eq)]

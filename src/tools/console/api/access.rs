@@ -7,7 +7,7 @@ use std::str::FromStr;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::values::{containing, Int64, Listing, Named, Page};
+use super::values::{Int64, Listing, Named, Page, containing};
 use crate::call::{Call, Changed};
 use crate::error::{ApiError, Result};
 use klamm_admin::acls::allowing;
@@ -16,8 +16,8 @@ use klamm_inspect::acls::{command, in_words};
 use klamm_inspect::brokers::ask;
 use klamm_inspect::commands::Command;
 use klamm_model::{
-    plural, validate_user_name, AclFilter, PatternType, Permission, Principal, Resource,
-    ResourceType,
+    AclFilter, PatternType, Permission, Principal, Resource, ResourceType, plural,
+    validate_user_name,
 };
 
 #[derive(Default, Serialize, JsonSchema)]

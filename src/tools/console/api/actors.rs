@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::values::{missing_nodes, MissingNode, Nothing};
+use super::values::{MissingNode, Nothing, missing_nodes};
 use crate::call::Call;
 use crate::error::Result;
 use klamm_inspect::brokers::ask;

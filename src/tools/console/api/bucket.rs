@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::call::Call;
 use crate::error::Result;
 use klamm_inspect::remote::{RemoteStatus, RemoteTopic};
-use klamm_model::{Timestamp, TRANSACTIONS_TOPIC};
+use klamm_model::{TRANSACTIONS_TOPIC, Timestamp};
 
 const PROBLEMS_MAX: usize = 5;
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::values::{missing_nodes, MissingNode};
+use super::values::{MissingNode, missing_nodes};
 use crate::call::Call;
 use crate::error::Result;
 use klamm_inspect::brokers::ask;

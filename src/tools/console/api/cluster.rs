@@ -10,14 +10,14 @@ use tokio::time::timeout;
 use super::integrity::{Integrity, Scrub};
 use super::jobs;
 use super::topics::is_internal;
-use super::values::{ids, Nothing, Traffic};
+use super::values::{Nothing, Traffic, ids};
 use crate::call::{Call, Changed};
 use crate::error::Result;
 use klamm_client::Election;
 use klamm_engine::metadata::Broker;
 use klamm_inspect::commands::Command;
 use klamm_inspect::usage::Usage;
-use klamm_model::{plural, BrokerId, Operation, Resource};
+use klamm_model::{BrokerId, Operation, Resource, plural};
 use klamm_protocol::describe_quorum::DescribedPartition;
 
 const PLACEMENTS_MAX: usize = 120;

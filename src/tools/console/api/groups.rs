@@ -7,17 +7,17 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
-use super::values::{containing, Int64, Named, Page};
+use super::values::{Int64, Named, Page, containing};
 use crate::call::{Call, Changed};
 use crate::error::{ApiError, Result};
 use klamm_admin::offsets::{self, Target};
 use klamm_client::{GroupMember, PartitionLag, StartAt};
 use klamm_inspect::commands::Command;
-use klamm_inspect::diagnosis::{diagnose, Cause};
+use klamm_inspect::diagnosis::{Cause, diagnose};
 use klamm_inspect::groups;
 use klamm_inspect::records::{check_not_timestamp, position};
 use klamm_inspect::units::{duration_ms, time};
-use klamm_model::{plural, Offset, Resource};
+use klamm_model::{Offset, Resource, plural};
 
 /// A little more than the longest interval between two samples of the lags.
 const SAMPLE_AGE_SECONDS_MAX: i32 = 40;
@@ -315,7 +315,7 @@ fn target(text: &str, command: Command) -> Result<(Target, Command)> {
             (Target::Time(at), command.options("--by-duration", [text]))
         }
         StartAt::Time(_) => {
-            return Err(ApiError::invalid("Write an age without a sign, such as 1h"))
+            return Err(ApiError::invalid("Write an age without a sign, such as 1h"));
         }
     })
 }

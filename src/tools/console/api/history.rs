@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::values::{missing_nodes, Int64, MissingNode};
+use super::values::{Int64, MissingNode, missing_nodes};
 use crate::call::Call;
 use crate::error::Result;
 use klamm_inspect::brokers::ask;

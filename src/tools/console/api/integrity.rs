@@ -9,8 +9,8 @@ use serde::Serialize;
 use tokio::time::timeout;
 
 use crate::call::Call;
-use klamm_model::{plural, BrokerId, Operation, Resource};
-use klamm_protocol::describe_integrity::{Response, DAMAGED, DIVERGED};
+use klamm_model::{BrokerId, Operation, Resource, plural};
+use klamm_protocol::describe_integrity::{DAMAGED, DIVERGED, Response};
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 const TOPICS_NAMED_MAX: usize = 5;
@@ -54,8 +54,16 @@ impl Integrity {
     /// The text, the remedy and the first topics of each problem.
     pub fn problems(&self) -> Vec<(String, &'static str, Vec<String>)> {
         let kinds = [
-            (DIVERGED, "found differing replicas", "See where with `klamm cluster verify`."),
-            (DAMAGED, "has damage", "Another replica repairs it, if one is intact; otherwise restore the segment from a backup. Check the disk, and see `klamm cluster verify`."),
+            (
+                DIVERGED,
+                "found differing replicas",
+                "See where with `klamm cluster verify`.",
+            ),
+            (
+                DAMAGED,
+                "has damage",
+                "Another replica repairs it, if one is intact; otherwise restore the segment from a backup. Check the disk, and see `klamm cluster verify`.",
+            ),
         ];
         let mut problems = Vec::new();
         for (kind, verb, remedy) in kinds {

@@ -13,9 +13,9 @@ use crate::error::{ApiError, Result};
 use klamm_client::replay::{Replay, Until};
 use klamm_client::{ConsumerConfig, Isolation, OffsetReset, ProducerRecord, StartAt};
 use klamm_inspect::commands::Command;
-use klamm_inspect::queries::{self, application, Report, State};
+use klamm_inspect::queries::{self, Report, State, application};
 use klamm_inspect::records::readable_ranges;
-use klamm_model::{ErrorCode, Offset, Operation, Resource, TopicId, SQL_PREFIX};
+use klamm_model::{ErrorCode, Offset, Operation, Resource, SQL_PREFIX, TopicId};
 
 /// Whoever may write these topics could fill them with anything.
 const JOURNAL_BYTES_MAX: usize = 64 << 20;

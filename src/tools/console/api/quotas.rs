@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::values::{containing, Listing, Page};
+use super::values::{Listing, Page, containing};
 use crate::call::{Call, Changed};
 use crate::error::{ApiError, Result};
 use klamm_inspect::commands::Command;

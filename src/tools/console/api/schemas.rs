@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::values::{containing, Listing, Named, Page};
+use super::values::{Listing, Named, Page, containing};
 use crate::call::{Call, Changed};
 use crate::error::{ApiError, Result};
 use klamm_inspect::commands::Command;
@@ -202,5 +202,7 @@ async fn with_referrers(call: &Call, subject: &str, refusal: &str) -> Option<Str
         }
     }
     let referrers = (!referrers.is_empty()).then(|| referrers.join(", "))?;
-    Some(format!("Nothing was deleted. First delete the schemas that reference version {version}, such as {referrers}"))
+    Some(format!(
+        "Nothing was deleted. First delete the schemas that reference version {version}, such as {referrers}"
+    ))
 }

@@ -10,7 +10,7 @@ use crate::call::{Call, Changed};
 use crate::error::{ApiError, Result};
 use klamm_client::ConfigScope;
 use klamm_inspect::commands::{Command, DELETING_SETTINGS};
-use klamm_model::{join, BrokerId, Operation, Resource};
+use klamm_model::{BrokerId, Operation, Resource, join};
 use klamm_protocol::describe_configs::ConfigSource;
 
 const SOURCES: [(ConfigSource, &str); 3] = [

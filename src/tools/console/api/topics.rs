@@ -9,7 +9,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
-use super::values::{containing, ids, Int64, Named, Page, Traffic};
+use super::values::{Int64, Named, Page, Traffic, containing, ids};
 use crate::call::{Call, Changed};
 use crate::error::{ApiError, Result};
 use klamm_client::{ConfigChange, NewTopic};
@@ -17,7 +17,7 @@ use klamm_engine::metadata::{Topic, TopicConfig};
 use klamm_inspect::commands::Command;
 use klamm_inspect::units::setting_value;
 use klamm_inspect::usage::Usage;
-use klamm_model::{join, plural, BrokerId, Offset, Operation, Resource, SQL_PREFIX};
+use klamm_model::{BrokerId, Offset, Operation, Resource, SQL_PREFIX, join, plural};
 use klamm_protocol::describe_configs::ConfigSource;
 use klamm_protocol::incremental_alter_configs::AlterConfigOp;
 

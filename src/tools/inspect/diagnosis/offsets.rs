@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::rules::{first_lines, name};
 use super::{Cause, Diagnosis, Evidence};
 use klamm_client::PartitionLag;
-use klamm_model::{plural, ErrorCode, Offset};
+use klamm_model::{ErrorCode, Offset, plural};
 
 impl Evidence<'_> {
     pub(super) fn deleted_topic(&self) -> Option<Diagnosis> {

@@ -107,9 +107,14 @@ impl Evidence<'_> {
             summary: summary.into(),
             evidence: vec![
                 format!("Its state is {}.", self.group.state),
-                format!("It was rebalancing or had new members in {count} of the last {}.", plural(samples.len(), "sample")),
+                format!(
+                    "It was rebalancing or had new members in {count} of the last {}.",
+                    plural(samples.len(), "sample")
+                ),
             ],
-            remedy: Some("Look for members that crash, or that take longer than max.poll.interval.ms for one poll."),
+            remedy: Some(
+                "Look for members that crash, or that take longer than max.poll.interval.ms for one poll.",
+            ),
         })
     }
 
@@ -194,7 +199,9 @@ impl Evidence<'_> {
             cause: Cause::StalledMember,
             summary,
             evidence: first_lines(stalled.into_values().flat_map(|it| it.1).collect()),
-            remedy: Some("Check the consumer's log, and the record at the committed offset, which it may be unable to process."),
+            remedy: Some(
+                "Check the consumer's log, and the record at the committed offset, which it may be unable to process.",
+            ),
         })
     }
 

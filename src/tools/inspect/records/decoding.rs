@@ -2,13 +2,13 @@
 
 use std::collections::HashSet;
 use std::fmt;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde_json::value::RawValue;
 
 use super::interpreter::Interpreter;
-use super::record::{stored, Formats, Record};
+use super::record::{Formats, Record, stored};
 use klamm_record::RecordView;
 use klamm_serdes::{
     AvroJson, Decoder, PlainError, PlainFormat, RecordPart, RegistryClient, Schema, SchemaError,
@@ -35,7 +35,10 @@ impl fmt::Display for Notice {
             Notice::InvalidSchema(id, error) => {
                 write!(out, "records with schema {id} are shown as bytes: {error}")
             }
-Notice::NotInterpreted(id, error) => write!(out, "records with schema {id} are shown and filtered only as they were written: {error}"),
+            Notice::NotInterpreted(id, error) => write!(
+                out,
+                "records with schema {id} are shown and filtered only as they were written: {error}"
+            ),
             Notice::OtherFormat(part, error) => write!(
                 out,
                 "{part}s in another format are shown and filtered as bytes: {error}"

@@ -8,11 +8,11 @@ mod predicate;
 #[cfg(test)]
 mod tests;
 
-use std::sync::atomic::{AtomicU8, Ordering::Relaxed};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU8, Ordering::Relaxed};
 
-use super::record::Shown;
 use super::Record;
+use super::record::Shown;
 use klamm_serdes::RecordPart;
 use predicate::Predicate;
 

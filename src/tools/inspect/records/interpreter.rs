@@ -3,7 +3,7 @@
 
 use std::collections::HashMap;
 
-use klamm_converters::{connect_schema, interpret_json, EnvelopeSchemas};
+use klamm_converters::{EnvelopeSchemas, connect_schema, interpret_json};
 use klamm_serdes::{
     LatestVersions, RegistryClient, Schema, SchemaIdentifier, SchemaSource, SerdesError,
 };

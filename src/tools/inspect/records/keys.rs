@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use super::{readable_ranges, Budget, Decoding, Filter, Order, Ranges, Record, Search};
+use super::{Budget, Decoding, Filter, Order, Ranges, Record, Search, readable_ranges};
 use klamm_client::{Client, ClientError, Isolation};
 
 /// Limits the memory of a search.

@@ -16,8 +16,8 @@ pub use json::JsonRecord;
 pub use keys::locate_keys;
 pub use merge::Order;
 pub use ranges::{
-    check_not_timestamp, held_by_transactions, offsets_at, position, readable_ranges, Ranges,
-    Unavailable,
+    Ranges, Unavailable, check_not_timestamp, held_by_transactions, offsets_at, position,
+    readable_ranges,
 };
 pub use record::{Formats, Record};
 pub use search::{Budget, Found, Search};

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use tokio::task::yield_now;
-use tokio::time::{sleep, timeout_at, Instant};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use super::merge::{Match, Merge, Scanned, Window};
 use super::{Decoding, Filter, Order, Ranges, Record, Unavailable};

@@ -5,15 +5,15 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use klamm_client::ClientError;
-use klamm_model::{lock, BrokerId, ErrorCode, Offset};
+use klamm_model::{BrokerId, ErrorCode, Offset, lock};
 use klamm_protocol::fetch::{self, FetchPartition, FetchTopic, PartitionData};
-use tokio::sync::{mpsc, oneshot, OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 
-use crate::chunk::{entries, Chunk};
-use crate::cluster::Cluster;
-use crate::log::{fetch_request, Log};
 use crate::Error;
+use crate::chunk::{Chunk, entries};
+use crate::cluster::Cluster;
+use crate::log::{Log, fetch_request};
 
 const RESPONSE_BYTES_MAX: i32 = 16 * 1024 * 1024;
 const PARTITION_BYTES_MAX: i32 = 4 * 1024 * 1024;

@@ -8,12 +8,12 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use klamm_client::{TopicMetadata, TopicPartition};
-use klamm_model::{lock, BrokerId, LeaderEpoch, TopicId};
+use klamm_model::{BrokerId, LeaderEpoch, TopicId, lock};
 use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-use crate::cluster::{Cluster, CONCURRENCY};
+use crate::cluster::{CONCURRENCY, Cluster};
 use crate::log::Cleanup;
 use crate::topics::{Mirrored, Survey};
 use crate::{Error, Report};

@@ -5,20 +5,20 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use klamm_client::TopicPartition;
-use klamm_model::{lock, Backoff, ErrorCode, Offset, TopicId, SCHEMAS_TOPIC};
-use klamm_protocol::produce::{self, PartitionProduceData, TopicProduceData};
+use klamm_model::{Backoff, ErrorCode, Offset, SCHEMAS_TOPIC, TopicId, lock};
 use klamm_protocol::Records;
+use klamm_protocol::produce::{self, PartitionProduceData, TopicProduceData};
 use klamm_record::Batch;
-use tokio::time::{sleep, Instant};
+use tokio::time::{Instant, sleep};
 
-use super::fetcher::Lease;
 use super::Shared;
+use super::fetcher::Lease;
+use crate::Error;
 use crate::chunk::Chunk;
 use crate::cluster::Bound;
 use crate::configs::check_still_mirror;
 use crate::log::{Cleanup, Log};
 use crate::verify::{self, Depth, Verification};
-use crate::Error;
 
 /// The limits of a Produce request, unless a single batch is larger.
 const REQUEST_BATCHES_MAX: usize = 4096;

@@ -11,10 +11,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use klamm_client::TopicPartition;
-use klamm_model::{plural, ErrorCode, Offset};
+use klamm_model::{ErrorCode, Offset, plural};
 use tokio::time::Instant;
 
-use crate::cluster::{concurrently, Cluster};
+use crate::cluster::{Cluster, concurrently};
 use crate::{Error, GroupReport, Report};
 pub use observe::observe;
 

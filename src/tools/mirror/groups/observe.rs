@@ -6,8 +6,8 @@ use klamm_model::ErrorCode;
 use klamm_protocol::list_groups::ListedGroup;
 
 use super::requests::{committed, list};
-use super::{queues, Committed, Ends, Group, Offsets};
-use crate::cluster::{concurrently, Cluster};
+use super::{Committed, Ends, Group, Offsets, queues};
+use crate::cluster::{Cluster, concurrently};
 use crate::{Error, GroupReport, Member, Report, Selection};
 
 /// The selected groups that concern the mirror topics, sorted by name.

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use klamm_client::{ConfigScope, GroupOffsets, Queue, QueuePartition, TopicPartition};
 use klamm_model::queue::{DEAD_LETTER_TOPIC_CONFIG, OFFSET_RESET_CONFIG};
-use klamm_model::{plural, ErrorCode, Offset};
+use klamm_model::{ErrorCode, Offset, plural};
 use klamm_protocol::describe_configs::SOURCE_DYNAMIC_GROUP_CONFIG;
 use klamm_protocol::incremental_alter_configs::AlterConfigOp;
 use klamm_protocol::list_groups::ListedGroup;
@@ -75,7 +75,7 @@ pub(super) async fn observe(
         None => {
             return Err(Error::Failed(
                 "it is a share group, but the target has another kind of group of this name".into(),
-            ))
+            ));
         }
     };
     // Kafka's start offset trails the last acknowledgements, so a drained queue would repeat their records.

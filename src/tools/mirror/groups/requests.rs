@@ -8,8 +8,8 @@ use klamm_protocol::offset_commit::{self, OffsetCommitRequestPartition, OffsetCo
 use klamm_protocol::offset_fetch;
 
 use super::{Committed, Ends, Offsets};
-use crate::cluster::Cluster;
 use crate::Error;
+use crate::cluster::Cluster;
 
 pub async fn list(cluster: &Cluster) -> Result<BTreeMap<String, ListedGroup>, Error> {
     let (raw, request) = (cluster.raw(), list_groups::Request::default());
@@ -99,7 +99,7 @@ pub async fn commit(target: &Cluster, group: &str, offsets: &Offsets) -> Result<
                 committed_metadata: Some(it.metadata.clone()),
             });
             OffsetCommitRequestTopic {
-                name: offsets[0].0 .0.to_string(),
+                name: offsets[0].0.0.to_string(),
                 partitions: partitions.collect(),
                 ..Default::default()
             }

@@ -19,7 +19,7 @@ pub fn credentials(config: &SourceConfig) -> Result<Credentials, Error> {
         _ => {
             return Err(Error::Failed(format!(
                 "sasl.mechanism is {name}, but the mirror supports PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512"
-            )))
+            )));
         }
     };
     let get = |name: &str| {

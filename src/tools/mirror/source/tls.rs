@@ -2,7 +2,7 @@
 
 use klamm_client::{ClientTls, TlsError, TlsFile};
 
-use super::{jks, SourceConfig};
+use super::{SourceConfig, jks};
 use crate::Error;
 
 pub fn of(config: &SourceConfig) -> Result<ClientTls, Error> {

@@ -7,7 +7,7 @@
 use std::collections::HashMap;
 use std::ops::Range;
 
-use klamm_model::{plural, Offset};
+use klamm_model::{Offset, plural};
 use klamm_record::{Batch, BatchHeader, BatchRecords, RecordError, RecordView};
 
 use crate::chunk::RECORDS_BYTES_MAX;
@@ -73,7 +73,7 @@ impl Comparison {
                 _ => {
                     return Err(Error::Diverged(format!(
                         "source and target have different records at offset {offset}"
-                    )))
+                    )));
                 }
             }
         }
@@ -85,7 +85,7 @@ impl Comparison {
             (Cleanup::Delete, ..) => {
                 return Err(Error::Diverged(format!(
                     "only the {side} has a record at offset {offset}"
-                )))
+                )));
             }
             (_, Some(key), Some(_)) => _ = unmatched.insert(key.into(), offset),
             (_, Some(key), None) => {
@@ -163,7 +163,9 @@ impl Comparison {
             };
             let keys = plural(count, "key");
             return Err(Error::Diverged(match side {
-                Side::Source => format!("the target lacks the last value of {keys}, the first at offset {first}"),
+                Side::Source => format!(
+                    "the target lacks the last value of {keys}, the first at offset {first}"
+                ),
                 Side::Target => format!(
                     "the target still has {keys} that the source has deleted, the first at offset {first}: \
                      the source removed the tombstones before they were copied"

@@ -6,7 +6,7 @@ use klamm_client::TopicPartition;
 use klamm_model::Offset;
 
 use super::check_tail;
-use crate::cluster::{concurrently, Bound, Cluster};
+use crate::cluster::{Bound, Cluster, concurrently};
 use crate::log::Log;
 use crate::topics::{Standing, Survey};
 use crate::{Error, Report};

@@ -10,7 +10,7 @@ use klamm_client::TopicPartition;
 use klamm_model::{Offset, TopicId};
 use klamm_record::Batch;
 
-use crate::cluster::{concurrently, Bound, Cluster};
+use crate::cluster::{Bound, Cluster, concurrently};
 use crate::log::{Cleanup, Log};
 use crate::topics::{Mirrored, Survey};
 use crate::{Error, Report};
@@ -217,7 +217,7 @@ mod tests {
     use klamm_model::{ErrorCode, LeaderEpoch};
 
     use super::*;
-    use crate::configs::{Configs, CLEANUP_POLICY};
+    use crate::configs::{CLEANUP_POLICY, Configs};
     use crate::topics::Topic;
 
     fn mirrored(policy: &str) -> Mirrored {

@@ -6,9 +6,9 @@ use klamm::model::ErrorCode;
 use klamm::protocol::{Api, Encoding};
 use klamm_harness::eventually;
 use klamm_harness::wire::Wire;
-use serde_json::{to_value, Value};
+use serde_json::{Value, to_value};
 
-use super::world::{World, LISTED};
+use super::world::{LISTED, World};
 
 /// The errors of a broker that isn't ready yet.
 const TRANSIENT: [ErrorCode; 6] = [

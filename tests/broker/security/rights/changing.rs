@@ -2,15 +2,15 @@
 
 use klamm::model::{ResourceType, TopicId};
 use klamm::protocol::{
-    consumer_group_heartbeat, describe_actors, fetch, find_coordinator, list_denials, metadata,
-    ApiKey,
+    ApiKey, consumer_group_heartbeat, describe_actors, fetch, find_coordinator, list_denials,
+    metadata,
 };
-use klamm_harness::requests::{fetch_request, only_partition, ACKS_ALL};
-use klamm_harness::{batches, WAIT_MAX};
+use klamm_harness::requests::{ACKS_ALL, fetch_request, only_partition};
+use klamm_harness::{WAIT_MAX, batches};
 
-use super::answers::{codes, when_ready, Asker};
+use super::answers::{Asker, codes, when_ready};
 use super::probes::probe;
-use super::world::{World, ORDERS};
+use super::world::{ORDERS, World};
 use super::*;
 use Operation::{Describe, Read, Write};
 
@@ -217,10 +217,12 @@ fn report_mode_allows_everything_and_counts_the_acls_that_are_missing() {
     reporting.wait_for_log(
         "Fetch from 127.0.0.1 would be denied: User:alice may not read topic p-orders",
     );
-    assert!(!alice
-        .call::<describe_actors::Api>(&Default::default())
-        .actors
-        .is_empty());
+    assert!(
+        !alice
+            .call::<describe_actors::Api>(&Default::default())
+            .actors
+            .is_empty()
+    );
 
     set_acls(&mut world.admin, &[]);
     assert_eq!(denied(&reporting, &world), [""; 0]);

@@ -8,7 +8,7 @@ use std::fmt::Write;
 use std::net::TcpStream;
 use std::process::{Command, Stdio};
 
-use klamm::model::{PatternType, Permission, ResourceType, CLUSTER_RESOURCE_NAME};
+use klamm::model::{CLUSTER_RESOURCE_NAME, PatternType, Permission, ResourceType};
 use klamm::protocol::ApiKey;
 use klamm_harness::node::free_address;
 use klamm_harness::process::Process;

@@ -20,10 +20,10 @@ mod world;
 use std::collections::BTreeSet;
 
 use klamm::model::{Acl, AclFilter, ErrorCode, Operation, Principal, Resource};
-use klamm::protocol::{create_acls, delete_acls, describe_acls, Encoding};
+use klamm::protocol::{Encoding, create_acls, delete_acls, describe_acls};
 use klamm_harness::security::create_user;
 use klamm_harness::wire::Wire;
-use klamm_harness::{eventually, Broker, Setup};
+use klamm_harness::{Broker, Setup, eventually};
 
 const ALICE: &str = "alice";
 const PASSWORD: &str = "alice's password";

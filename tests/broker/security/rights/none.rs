@@ -2,12 +2,12 @@
 
 use klamm::model::TopicId;
 use klamm::protocol::api::Needs;
-use klamm::protocol::{api_versions, describe_log_dirs, find_coordinator, metadata, ApiKey};
+use klamm::protocol::{ApiKey, api_versions, describe_log_dirs, find_coordinator, metadata};
 use klamm_harness::ENCODINGS;
 
-use super::answers::{codes, Answer, Asker};
+use super::answers::{Answer, Asker, codes};
 use super::probes::probe;
-use super::world::{World, DELETED_BY_ID, LISTED};
+use super::world::{DELETED_BY_ID, LISTED, World};
 use super::*;
 
 const DENIALS: [ErrorCode; 4] = [

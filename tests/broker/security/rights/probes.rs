@@ -12,7 +12,7 @@ use klamm::model::TopicId;
 use klamm::protocol::{self as api, ApiKey};
 
 use super::answers::Asker;
-use super::world::{World, ORDERS, OTHER, TOPICS, UNKNOWN_ID};
+use super::world::{ORDERS, OTHER, TOPICS, UNKNOWN_ID, World};
 
 macro_rules! probes {
     ($($api:ident => $probe:path,)*) => {

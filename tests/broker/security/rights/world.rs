@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 
 use klamm::model::{ErrorCode, Offset, ProducerIdentity, TopicId};
 use klamm::protocol::{
-    add_partitions_to_txn, consumer_group_describe, consumer_group_heartbeat, find_coordinator,
-    init_producer_id, offset_commit, produce, Api,
+    Api, add_partitions_to_txn, consumer_group_describe, consumer_group_heartbeat,
+    find_coordinator, init_producer_id, offset_commit, produce,
 };
-use klamm_harness::requests::{produce_request, ACKS_ALL};
+use klamm_harness::requests::{ACKS_ALL, produce_request};
 use klamm_harness::wire::Wire;
 use klamm_harness::{batches, eventually};
-use serde_json::{to_value, Value};
+use serde_json::{Value, to_value};
 
 use super::answers::{codes, when_ready};
 

@@ -4,12 +4,12 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 
 use jsonwebtoken::jwk::Jwk;
-use jsonwebtoken::{get_current_timestamp, Algorithm, EncodingKey, Header};
+use jsonwebtoken::{Algorithm, EncodingKey, Header, get_current_timestamp};
 use klamm_harness::security::Certificates;
-use klamm_transport::rustls::pki_types::pem::PemObject;
 use klamm_transport::rustls::pki_types::PrivatePkcs8KeyDer;
+use klamm_transport::rustls::pki_types::pem::PemObject;
 use klamm_transport::{ServerFiles, ServerTls, Stream};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 
 pub const ISSUER: &str = "https://id.example";

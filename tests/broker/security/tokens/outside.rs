@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use jsonwebtoken::{EncodingKey, Header};
-use klamm::protocol::{sasl_authenticate, sasl_handshake, Opaque};
+use klamm::protocol::{Opaque, sasl_authenticate, sasl_handshake};
 use klamm_harness::eventually;
 use rskafka::client::{ClientBuilder, OauthBearerCredentials, SaslConfig};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
-use super::issuer::{after, claims, Key, KeyServer, ISSUER};
+use super::issuer::{ISSUER, Key, KeyServer, after, claims};
 use super::*;
 use Encoding::{Kafka, MessagePack};
 
@@ -174,9 +174,11 @@ fn check_signatures(server: &Server, key: &Key) {
 
     server.expect_status(&key.sign(in_ops()), 404);
     server.expect_status(&valid, 403);
-    assert!(server
-        .expect_status(&confused, 401)
-        .contains("Bearer realm"));
+    assert!(
+        server
+            .expect_status(&confused, 401)
+            .contains("Bearer realm")
+    );
     assert!(server.get(&valid, false).contains("over HTTPS only"));
     server
         .broker

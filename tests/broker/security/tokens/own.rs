@@ -5,11 +5,11 @@ use std::time::{Duration, Instant};
 use klamm::client::ScramMechanism;
 use klamm::model::Timestamp;
 use klamm::protocol::alter_user_scram_credentials::{self as alter, ScramCredentialDeletion};
-use klamm::protocol::create_token::{self, Request, LIFETIME_MS_MAX};
-use klamm::protocol::{revoke_tokens, sasl_authenticate, Opaque};
+use klamm::protocol::create_token::{self, LIFETIME_MS_MAX, Request};
+use klamm::protocol::{Opaque, revoke_tokens, sasl_authenticate};
 use klamm_harness::binary::klamm;
 use klamm_harness::security::create_user;
-use klamm_harness::{eventually, Cluster, NODES};
+use klamm_harness::{Cluster, NODES, eventually};
 
 use super::*;
 use Encoding::{Kafka, MessagePack};

@@ -9,7 +9,7 @@ use klamm::client::{
 use klamm::model::Outcome;
 use tokio::runtime::{self, Runtime};
 
-use super::{Failure, Task, Worker, POLL, TRANSACTION_TIMEOUT};
+use super::{Failure, POLL, TRANSACTION_TIMEOUT, Task, Worker};
 use crate::member::{HEARTBEAT_INTERVAL, MAX_POLL_INTERVAL, SESSION};
 use crate::transactions::{COPY, GROUP, SOURCE};
 

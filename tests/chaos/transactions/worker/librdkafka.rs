@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
-use std::sync::{mpsc, Arc};
+use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 
 use klamm::model::Outcome;
@@ -13,7 +13,7 @@ use rdkafka::message::{Message, OwnedMessage};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
 use rdkafka::{ClientContext, Offset, TopicPartitionList};
 
-use super::{Failure, Task, Worker, POLL, TRANSACTION_TIMEOUT};
+use super::{Failure, POLL, TRANSACTION_TIMEOUT, Task, Worker};
 use crate::member::librdkafka::{config, generation, ms};
 use crate::member::{HEARTBEAT_INTERVAL, MAX_POLL_INTERVAL, SESSION};
 use crate::transactions::{COPY, GROUP, SOURCE};

@@ -4,11 +4,11 @@ use std::path::Path;
 use std::time::Instant;
 
 use async_trait::async_trait;
-use tokio::sync::mpsc::{unbounded_channel, UnboundedSender};
 use tokio::sync::Notify;
+use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use uuid::Uuid;
 
-use super::super::tests::{lead_over, NoChanges, WAIT_MAX};
+use super::super::tests::{NoChanges, WAIT_MAX, lead_over};
 use super::*;
 use crate::partition::{FindEpochEnd, PartitionHandle};
 use crate::peer::PeerIdentity;
@@ -18,7 +18,7 @@ use klamm_engine::replica::{Ack, FollowerReplica, PushOutcome, PushedBatch};
 use klamm_model::Timestamp;
 use klamm_protocol::Segments;
 use klamm_record::{Batch, BatchBuilder, Codec, ProducerStamp};
-use klamm_storage::fs::{create_dir_durably, FaultyFs, Io};
+use klamm_storage::fs::{FaultyFs, Io, create_dir_durably};
 use klamm_storage::lease::Lease;
 use klamm_storage::log::{Cleanup, CompactionConfig, Log, LogConfig, Shutdown};
 use klamm_storage::log_marker::LogLocation;

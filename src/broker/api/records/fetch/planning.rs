@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use futures_util::future::{join_all, pending, select_all};
 use tokio::sync::Notify;
-use tokio::time::{sleep_until, Instant};
+use tokio::time::{Instant, sleep_until};
 
 use super::isolation_of;
 use super::requested::{RequestedPartition, Rights};
-use crate::{wait_time, Replicas, Session};
+use crate::{Replicas, Session, wait_time};
 use klamm_actors::partition::{
     FirstBatch, PlannedRead, Rack, Read, ReadFrom, ReadReply, ReadableBytes, Reader,
 };

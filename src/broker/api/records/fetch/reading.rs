@@ -13,8 +13,8 @@ use klamm_actors::partition::{
     ReadSource,
 };
 use klamm_model::{ErrorCode, Isolation, Refusal};
-use klamm_protocol::fetch::{AbortedTransaction, PartitionData};
 use klamm_protocol::Records;
+use klamm_protocol::fetch::{AbortedTransaction, PartitionData};
 
 /// Each read that waits for the disk needs a thread.
 const CONCURRENT_READS_MAX: usize = 16;

@@ -4,8 +4,8 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::rules::{refusal, BatchRules, Stage};
 use super::SchemaValidator;
+use super::rules::{BatchRules, Stage, refusal};
 use crate::Replicas;
 use klamm_actors::partition::{
     AppendItem, AppendRefusal, AppendTicket, PartitionHandle, TransactionVerifier,

@@ -12,7 +12,7 @@ use std::collections::HashMap;
 use std::hash::BuildHasher;
 
 use klamm_model::{TopicId, TopicName};
-use klamm_record::{sequence_after, BatchHeader};
+use klamm_record::{BatchHeader, sequence_after};
 
 /// The most streams that a connection remembers. Only those whose last batch has failed stay for long.
 const STREAMS_MAX: usize = 20_000;

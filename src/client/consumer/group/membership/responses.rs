@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use tokio::time::Instant;
 
 use super::{Effect, Event, Identity, LeaderData, Membership, OffsetFetch, Phase, TopicPartition};
-use crate::coordinator::refused;
 use crate::ClientError;
+use crate::coordinator::refused;
 use klamm_model::{ErrorCode, Offset};
 use klamm_protocol::join_group;
 

@@ -16,8 +16,8 @@ use std::time::SystemTime;
 use bytes::Bytes;
 use http::Response;
 use klamm_connect::{
-    async_trait, ConfigError, Connector, Error, HttpClient, Plugin, Proxy, Record, Result, Sandbox,
-    Settings, Sink, TaskContext,
+    ConfigError, Connector, Error, HttpClient, Plugin, Proxy, Record, Result, Sandbox, Settings,
+    Sink, TaskContext, async_trait,
 };
 use klamm_transport::{ClientTls, TlsFile};
 use tokio::time::sleep;

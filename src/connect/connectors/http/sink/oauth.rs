@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use base64::prelude::{Engine, BASE64_STANDARD};
+use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
 use http::{HeaderValue, Request, Response, StatusCode};
@@ -36,7 +36,7 @@ impl OAuth {
                 return Err(ConfigError::new(
                     "auth.type",
                     "must be OAUTH2 for oauth2.token.url",
-                ))
+                ));
             }
         }
         let required = |key| {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use base64::prelude::{Engine, BASE64_STANDARD};
+use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
 use http::header::{
     ACCEPT, AUTHORIZATION, CONTENT_LENGTH, CONTENT_TYPE, HOST, TRANSFER_ENCODING, USER_AGENT,
@@ -146,19 +146,19 @@ impl Requests {
                 return Err(ConfigError::new(
                     "auth.type",
                     "must be BASIC for connection.user, or BEARER for bearer.token",
-                ))
+                ));
             }
             ("BASIC", ..) => {
                 return Err(ConfigError::new(
                     "connection.user",
                     "BASIC requires a user without a colon, and no bearer.token",
-                ))
+                ));
             }
             _ => {
                 return Err(ConfigError::new(
                     "bearer.token",
                     "BEARER requires an ASCII token without spaces or control characters, and no connection.user",
-                ))
+                ));
             }
         };
         self.headers.push((

@@ -3,8 +3,8 @@
 use std::borrow::Cow;
 
 use http::{HeaderValue, Uri};
-use klamm_connect::{java, Error, Record, Result, Value};
-use percent_encoding::{percent_encode, AsciiSet, NON_ALPHANUMERIC};
+use klamm_connect::{Error, Record, Result, Value, java};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 
 /// All but the unreserved characters of RFC 3986.
 const ENCODED: &AsciiSet = &NON_ALPHANUMERIC
@@ -105,7 +105,9 @@ impl Template {
         for (name, after) in &self.rest {
             let value = look_up(name, record)?;
             if !url.contains('?') && leaves_its_place(&value) {
-                return Err(Error::data(format!("${{{name}}} can't be part of a path, since it is empty or contains . or .. as a segment")));
+                return Err(Error::data(format!(
+                    "${{{name}}} can't be part of a path, since it is empty or contains . or .. as a segment"
+                )));
             }
             url.extend(percent_encode(&value, ENCODED));
             url.push_str(after);

@@ -1,6 +1,6 @@
 //! [`Authentication`]: whether a sender knows the shared secret. Comparisons take constant time.
 
-use base64::prelude::{Engine, BASE64_STANDARD};
+use base64::prelude::{BASE64_STANDARD, Engine};
 use hmac::{Hmac, KeyInit, Mac};
 use http::header::{AUTHORIZATION, ORIGIN};
 use http::{HeaderMap, HeaderName, StatusCode};
@@ -8,7 +8,7 @@ use klamm_connect::{ConfigError, Settings};
 use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 
-use super::{header_name, Refusal};
+use super::{Refusal, header_name};
 
 pub enum Authentication {
     None,

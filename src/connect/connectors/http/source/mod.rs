@@ -14,8 +14,8 @@ use std::sync::Arc;
 
 use http::{HeaderName, StatusCode};
 use klamm_connect::{
-    async_trait, Batch, ConfigError, Connector, Error, Key, Plugin, Result, Sandbox, Settings,
-    Source, SourceOffsets, TaskContext,
+    Batch, ConfigError, Connector, Error, Key, Plugin, Result, Sandbox, Settings, Source,
+    SourceOffsets, TaskContext, async_trait,
 };
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;

@@ -11,7 +11,7 @@ use http::{HeaderMap, HeaderName, StatusCode};
 use klamm_connect::{ConfigError, Data, Header, Record, Schema, Settings, Text, Type};
 use klamm_converters::read_json;
 
-use super::{header_name, Refusal};
+use super::{Refusal, header_name};
 
 pub struct Decoder {
     topic: Text,
@@ -50,7 +50,7 @@ impl Decoder {
                 return Err(ConfigError::new(
                     "key.parameter",
                     "set either this key or key.header",
-                ))
+                ));
             }
             (Some(name), None) => Some(KeySource::Header(stored_header("key.header", name)?)),
             (None, name) => name.map(|name| KeySource::Parameter(name.into())),
@@ -83,13 +83,13 @@ impl Decoder {
                 Ok(value) if value.is_null() => {
                     return Err(Refusal::invalid(
                         "the body is empty or null, which would be a tombstone",
-                    ))
+                    ));
                 }
                 Ok(value) => Data::schemaless(value),
                 Err(error) => {
                     return Err(Refusal::invalid(format_args!(
                         "the body isn't JSON: {error}"
-                    )))
+                    )));
                 }
             },
         };
@@ -153,7 +153,7 @@ fn decompress(headers: &HeaderMap, body: Bytes, bytes_max: usize) -> Result<Byte
         _ => {
             return Err(unsupported(format_args!(
                 "the Content-Encoding {encoding} isn't supported; use gzip or deflate"
-            )))
+            )));
         }
     };
     let cause = match read {

@@ -9,15 +9,15 @@ use std::time::Duration;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
-use klamm_transport::{begins_with_tls, Stream};
-use tokio::io::{copy, sink, AsyncWriteExt};
+use klamm_transport::{Stream, begins_with_tls};
+use tokio::io::{AsyncWriteExt, copy, sink};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{watch, Notify, Semaphore};
+use tokio::sync::{Notify, Semaphore, watch};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use super::endpoint::{Endpoint, HEAD_BYTES_MAX};
 use super::Refusal;
+use super::endpoint::{Endpoint, HEAD_BYTES_MAX};
 use crate::listener::ListenerTls;
 
 /// This many connections over the limit are told why they are refused. Further ones are just closed.
@@ -113,13 +113,15 @@ impl Server {
                 None => self.endpoint.answer(request).await,
             })
         });
-        let mut connection = pin!(http1::Builder::new()
-            .timer(TokioTimer::new())
-            .header_read_timeout(limits.request_timeout)
-            .max_buf_size(HEAD_BYTES_MAX)
-            .keep_alive(refusal.is_none())
-            .half_close(true)
-            .serve_connection(TokioIo::new(stream), service));
+        let mut connection = pin!(
+            http1::Builder::new()
+                .timer(TokioTimer::new())
+                .header_read_timeout(limits.request_timeout)
+                .max_buf_size(HEAD_BYTES_MAX)
+                .keep_alive(refusal.is_none())
+                .half_close(true)
+                .serve_connection(TokioIo::new(stream), service)
+        );
         // Only a sender that doesn't read its answer takes longer from one request to the next.
         let cycle_max = 3 * limits.request_timeout + limits.commit_timeout;
         let mut is_closing = false;

@@ -1,10 +1,10 @@
 //! The sink with OAuth, a proxy and replacements.
 
 use klamm_connect::{AddressRules, ErrorKind, TaskContext};
-use tokio::io::{copy_bidirectional, AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream};
 
-use super::sink::{keyed, put, records, status, Server};
+use super::sink::{Server, keyed, put, records, status};
 use super::source::Receiver;
 use super::{certificates, sandbox};
 use crate::sink_fixtures::context;
@@ -19,7 +19,10 @@ async fn a_token_is_reused_until_it_expires_or_is_refused() {
     })
     .await;
     let server = Server::start(|number, _| status([200, 200, 401, 422][number], "for t3")).await;
-    let keys = format!("auth.type=OAUTH2\noauth2.token.url=http://{}/\noauth2.client.id=a\noauth2.client.secret=b&", issuer.address);
+    let keys = format!(
+        "auth.type=OAUTH2\noauth2.token.url=http://{}/\noauth2.client.id=a\noauth2.client.secret=b&",
+        issuer.address
+    );
     server.put("/", &keys, records([1, 2, 3])).await.unwrap();
     assert_eq!(
         server.headers("authorization"),
@@ -124,7 +127,9 @@ async fn connecting_has_its_own_timeout() {
     let listener = socket.listen(0).unwrap();
     let address = listener.local_addr().unwrap();
     let _waiting = TcpStream::connect(address).await.unwrap();
-    let keys = format!("http.api.url=http://{address}\nmax.retries=0\nhttp.connect.timeout.ms=20\nhttp.request.timeout.ms=9000");
+    let keys = format!(
+        "http.api.url=http://{address}\nmax.retries=0\nhttp.connect.timeout.ms=20\nhttp.request.timeout.ms=9000"
+    );
     let error = put(context(), &keys, records([1])).await.unwrap_err();
     assert!(error.to_string().contains("can't connect"), "{error}");
 }

@@ -18,7 +18,7 @@ use tokio::net::TcpListener;
 use super::source::Receiver;
 use super::{assert_refused, certificates, sandbox, settings};
 use crate::http::SINK;
-use crate::sink_fixtures::{context, partition, record_at, Reports};
+use crate::sink_fixtures::{Reports, context, partition, record_at};
 
 /// Gets a request's number and the request. `None` closes the connection instead of answering.
 type Script = fn(usize, &Request<String>) -> Option<Response<Full<Bytes>>>;
@@ -325,8 +325,10 @@ async fn repeats_a_request_with_the_same_idempotency_key() {
         keys,
         ["0-1", "0-1", "0-1", "0-1", "2"].map(|offsets| format!("orders:3:{offsets}:{digest}"))
     );
-    assert!(server.reports.warnings.lock().unwrap()[1]
-        .contains(r#"503 Service Unavailable: "busy"; trying again"#));
+    assert!(
+        server.reports.warnings.lock().unwrap()[1]
+            .contains(r#"503 Service Unavailable: "busy"; trying again"#)
+    );
 }
 
 #[tokio::test]

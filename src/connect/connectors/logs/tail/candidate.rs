@@ -3,8 +3,8 @@
 use std::io;
 use std::time::Duration;
 
-use super::problems::Postponed;
 use super::Tail;
+use super::problems::Postponed;
 use crate::logs::content::{Content, Mark};
 use crate::logs::disk::Stat;
 

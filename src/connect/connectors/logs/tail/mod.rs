@@ -31,7 +31,7 @@ use std::time::Duration;
 
 use klamm_connect::{Result, Text};
 
-use super::content::{changed, Content};
+use super::content::{Content, changed};
 use super::cursor::Cursor;
 use super::disk::{Disk, Identity, Stat};
 use super::lines::Format;

@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use memchr::memmem;
 
-use super::read::RECHECK_AFTER;
 use super::Followed;
+use super::read::RECHECK_AFTER;
 use crate::logs::charset::Charset;
-use crate::logs::content::{changed, Content};
+use crate::logs::content::{Content, changed};
 use crate::logs::lines::HOLE_BYTES_MIN;
 
 /// How much is read at a time at the beginning of the padding.

@@ -3,7 +3,7 @@
 use super::candidate::Candidate;
 use super::problems::Postponed;
 use super::{CursorId, Followed, Start, Tail};
-use crate::logs::content::{changed, Mark, MARK_BYTES};
+use crate::logs::content::{MARK_BYTES, Mark, changed};
 use crate::logs::cursor::Cursor;
 use crate::logs::names;
 

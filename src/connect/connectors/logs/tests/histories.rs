@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use super::simulation::{Log, Random, SharedWorld, World};
-use super::{rules, Home};
+use super::{Home, rules};
 use crate::logs::cursor::Cursor;
 use crate::logs::tail::{CursorId, Rules, Tail};
 
@@ -186,7 +186,9 @@ impl History {
                     generations,
                     ..
                 } = log;
-                return Err(format!("{path}: {committed} of {lines} lines, and {banner_lines} of banners in {generations} files"));
+                return Err(format!(
+                    "{path}: {committed} of {lines} lines, and {banner_lines} of banners in {generations} files"
+                ));
             }
         }
         match self.offsets.len() == world.file_count() {

@@ -1,6 +1,6 @@
 //! Encodings, line breaks, long lines and multi-line entries.
 
-use super::{Home, Run, NOTHING};
+use super::{Home, NOTHING, Run};
 
 const LINES: [&str; 4] = ["größe", "", "a \u{10a}\u{a0d} 😀 b", "last"];
 const STACK_TRACES: (&str, &str) = ("multiline.start.pattern", r"^\d");

@@ -20,7 +20,7 @@ use tempfile::TempDir;
 use super::cursor::Cursor;
 use super::selection::Selection;
 use super::tail::{Beginning, CursorId, Rules, Start, Tail};
-use super::{source, SOURCE};
+use super::{SOURCE, source};
 
 pub fn settings(connector: &Connector, keys: &[(&str, &str)]) -> Settings {
     let config: Config = keys

@@ -3,7 +3,7 @@
 use std::fs::OpenOptions;
 use std::os::unix::fs::FileExt;
 
-use super::{gzip, Home, Run, NOTHING};
+use super::{Home, NOTHING, Run, gzip};
 use crate::logs::content::Mark;
 use crate::logs::tail::Start;
 

@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::io::Write;
 
-use super::{gzip, many_lines, Home, Run, NOTHING};
+use super::{Home, NOTHING, Run, gzip, many_lines};
 
 /// Lets a small and a large `a.log` be replaced twice, and the large one again while the task is down. Only the added lines
 /// must arrive.

@@ -5,7 +5,7 @@ use std::io::Write;
 use std::os::unix::fs::symlink;
 use std::time::{Duration, SystemTime};
 
-use super::{gzip, many_lines, Home, Run, NOTHING};
+use super::{Home, NOTHING, Run, gzip, many_lines};
 
 #[test]
 fn rotations_while_the_task_is_down_are_read_in_order_but_earlier_ones_are_not() {

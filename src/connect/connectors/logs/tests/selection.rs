@@ -4,9 +4,9 @@ use std::os::unix::fs::symlink;
 
 use klamm_connect::{Batch, Direction, SourceOffsets, TaskContext};
 
-use super::{gzip, settings, Home, Run, NOTHING};
-use crate::logs::tail::Start;
+use super::{Home, NOTHING, Run, gzip, settings};
 use crate::logs::SOURCE;
+use crate::logs::tail::Start;
 
 #[test]
 fn patterns_and_exclusions_select_files() {
@@ -69,9 +69,10 @@ fn an_unreadable_file_fails_the_task_or_is_reported() {
     let mut run = Run::new(&home, &[]);
     assert_eq!(run.read(), NOTHING);
     run.now += std::time::Duration::from_secs(5);
-    assert!(run
-        .failure()
-        .starts_with("can't read a.log: a.log is outside the directories"));
+    assert!(
+        run.failure()
+            .starts_with("can't read a.log: a.log is outside the directories")
+    );
 
     let mut run = Run::new(&home, &[("paths", "*"), ("unreadable.files", "warn")]);
     let lines: Vec<_> = (0..4).flat_map(|_| run.read_after(5)).collect();

@@ -202,7 +202,7 @@ impl World {
                 return self.writers[index]
                     .lock()
                     .unwrap()
-                    .set(Vec::new(), self.clock)
+                    .set(Vec::new(), self.clock);
             }
             Step::Reopen => {
                 self.writers[index] = self.names[&log.path].clone();
@@ -294,12 +294,12 @@ impl Disk for SharedWorld {
 
 impl OpenFile for (SharedWorld, File) {
     fn stat(&self) -> io::Result<Stat> {
-        self.0 .0.lock().unwrap().race();
+        self.0.0.lock().unwrap().race();
         Ok(self.1.lock().unwrap().stat)
     }
 
     fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize> {
-        self.0 .0.lock().unwrap().race();
+        self.0.0.lock().unwrap().race();
         let file = self.1.lock().unwrap();
         io::Read::read(
             &mut file.bytes.get(position as usize..).unwrap_or_default(),

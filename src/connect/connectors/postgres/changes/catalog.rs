@@ -6,7 +6,7 @@ use super::offset::Version;
 use super::pgoutput::Relation;
 use super::table::{Column, Definition};
 use super::types::DataType;
-use crate::postgres::connection::{identifier, Connection, Row};
+use crate::postgres::connection::{Connection, Row, identifier};
 
 /// Smaller OIDs are those of PostgreSQL's own objects.
 pub const FIRST_USER_OID: u32 = 16_384;

@@ -10,7 +10,7 @@
 use klamm_connect::{Batch, Error, ErrorKind, Properties, Result};
 use tokio::sync::oneshot;
 
-use super::offset::{Offset, CLAIMED_LSN, CLAIMED_SLOT, REPEATED};
+use super::offset::{CLAIMED_LSN, CLAIMED_SLOT, Offset, REPEATED};
 use super::server::Server;
 use super::snapshot::Snapshot;
 

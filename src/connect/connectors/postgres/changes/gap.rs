@@ -6,7 +6,7 @@ use super::history::History;
 use super::offset::Offset;
 use super::options::{Options, SnapshotMode};
 use super::revision::Revision;
-use super::server::{Server, LOG_END};
+use super::server::{LOG_END, Server};
 use super::slot::{self, SlotState};
 use super::witness;
 

@@ -64,7 +64,11 @@ impl History {
                 current.system, stored.system
             ));
         }
-        match self.forks.iter().find(|(number, _)| *number == stored.number) {
+        match self
+            .forks
+            .iter()
+            .find(|(number, _)| *number == stored.number)
+        {
             Some((_, fork)) if *fork >= offset.lsn => None,
             Some((number, fork)) => Some(format!(
                 "the server left timeline {number} at {fork}, before the connector's offset {}, so it has been restored or promoted",

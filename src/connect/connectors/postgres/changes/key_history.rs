@@ -13,11 +13,10 @@ use serde::{Deserialize, Serialize};
 use super::catalog::{FIRST_USER_OID, KEY_CONDITION, KEY_PREFERENCE};
 use super::offset::Lsn;
 use super::server::Server;
-use crate::postgres::connection::{literal, Row};
+use crate::postgres::connection::{Row, literal};
 
 /// Includes the asynchronous commits that have yet to be written.
-const INSERT_POSITION: &str =
-    "CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_insert_lsn() END";
+const INSERT_POSITION: &str = "CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_insert_lsn() END";
 
 #[derive(Clone, Debug, Default)]
 pub struct KeyHistory {

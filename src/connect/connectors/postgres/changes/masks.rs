@@ -60,8 +60,8 @@ impl Masks {
                 Mask::Replace(_) if is_text => ("masked", "true".into()),
                 Mask::Replace(_) => {
                     return Err(Error::fatal(format!(
-                    "{name} can't be masked, since it isn't text; put it in column.exclude.list"
-                )))
+                        "{name} can't be masked, since it isn't text; put it in column.exclude.list"
+                    )));
                 }
                 Mask::Truncate(length) => {
                     let declared = usize::try_from(data_type.modifier - HEADER_BYTES);

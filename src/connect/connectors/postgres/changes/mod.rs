@@ -45,8 +45,8 @@ use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use klamm_connect::{
-    async_trait, Batch, ConfigError, Connector, Error, Plugin, Properties, Result, Sandbox,
-    Settings, Source, SourceOffsets, TaskContext,
+    Batch, ConfigError, Connector, Error, Plugin, Properties, Result, Sandbox, Settings, Source,
+    SourceOffsets, TaskContext, async_trait,
 };
 
 use claim::{Claim, Step};
@@ -325,7 +325,7 @@ async fn begin_without_changes(server: &mut Server, stored: Option<Stored>) -> R
             return Ok(Beginning {
                 offset,
                 ..Beginning::default()
-            })
+            });
         }
         Some(Stored::Resumable(offset)) => offset.cursor,
         _ => None,

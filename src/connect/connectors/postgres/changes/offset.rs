@@ -172,7 +172,9 @@ impl Stored {
             });
         }
         if offset.contains_key("incremental_snapshot_collections") {
-            return Err(Error::fatal("the offset is in the middle of an incremental snapshot, which Debezium has to finish"));
+            return Err(Error::fatal(
+                "the offset is in the middle of an incremental snapshot, which Debezium has to finish",
+            ));
         }
         let cursor = offset.get("snapshot_cursor").map(|cursor| {
             let cursor = serde_json::from_str::<Cursor>(cursor.as_str().unwrap_or_default()).ok();

@@ -10,7 +10,7 @@ use klamm_connect::{Error, Result};
 use super::offset::{Cursor, Version};
 use super::pgoutput::Cell;
 use super::table::{Column, Definition, Table};
-use crate::postgres::connection::{identifier, literal, Connection};
+use crate::postgres::connection::{Connection, identifier, literal};
 
 pub struct Order {
     columns: Vec<Column>,

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use klamm_connect::{Error, Result};
 
-use super::catalog::{self, enumerate, Listed};
+use super::catalog::{self, Listed, enumerate};
 use super::options::{Options, PublicationMode, SnapshotMode};
 use super::published::Published;
 use super::revision::Revision;
 use super::server::Server;
-use crate::postgres::connection::{identifier, literal, Row};
+use crate::postgres::connection::{Row, identifier, literal};
 
 /// By their codes in `skipped.operations`, in the order of the columns of `pg_publication`.
 const OPERATIONS: [(&str, &str); 4] = [
@@ -157,19 +157,21 @@ async fn plan(server: &mut Server) -> Result<Option<String>> {
     let existing = server.connection.query(&sql).await?;
     let with = with_clause(options);
     match (options.publication_mode, existing.first()) {
-        (PublicationMode::Filtered, Some(row)) if row.flag(0) => {
-            Err(Error::fatal(format!("the publication {name} is for all tables, so it can't be filtered: choose another publication.name")))
-        }
+        (PublicationMode::Filtered, Some(row)) if row.flag(0) => Err(Error::fatal(format!(
+            "the publication {name} is for all tables, so it can't be filtered: choose another publication.name"
+        ))),
         (PublicationMode::Filtered, _) => plan_filtered(server, tables, &existing),
         (_, Some(_)) => Ok(None),
         (PublicationMode::AllTables, None) => {
             check_identities(options, tables.iter())?;
-            Ok(Some(format!("CREATE PUBLICATION {name} FOR ALL TABLES {with}")))
+            Ok(Some(format!(
+                "CREATE PUBLICATION {name} FOR ALL TABLES {with}"
+            )))
         }
         (PublicationMode::NoTables, None) => Ok(Some(format!("CREATE PUBLICATION {name} {with}"))),
-        (PublicationMode::Disabled, None) => {
-            Err(Error::fatal(format!("the publication {name} doesn't exist, and publication.autocreate.mode is disabled")))
-        }
+        (PublicationMode::Disabled, None) => Err(Error::fatal(format!(
+            "the publication {name} doesn't exist, and publication.autocreate.mode is disabled"
+        ))),
     }
 }
 
@@ -201,7 +203,9 @@ fn plan_filtered(server: &Server, tables: &[Listed], existing: &[Row]) -> Result
         )));
     }
     if let Some(names) = enumerate(wanted.into_iter().filter(|it| !published.contains(&it.oid))) {
-        server.context.warn(&format!("adding {names} to the publication {name}; only a new snapshot reads their earlier rows"));
+        server.context.warn(&format!(
+            "adding {names} to the publication {name}; only a new snapshot reads their earlier rows"
+        ));
     }
     Ok(Some(format!("ALTER PUBLICATION {name} SET TABLE {list}")))
 }

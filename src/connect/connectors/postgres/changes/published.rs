@@ -7,7 +7,7 @@ use klamm_connect::{Error, Result};
 use super::catalog::Listed;
 use super::options::Options;
 use super::table::Definition;
-use crate::postgres::connection::{literal, Connection};
+use crate::postgres::connection::{Connection, literal};
 
 /// The published tables by OID. A partitioned table and its partitions are never both among them.
 #[derive(Default)]

@@ -10,7 +10,7 @@ use std::collections::{HashMap, HashSet};
 
 use klamm_connect::{Error, Result, Text};
 
-use super::catalog::{self, enumerate, Listed};
+use super::catalog::{self, Listed, enumerate};
 use super::offset::Offset;
 use super::options::PublicationMode;
 use super::publication;

@@ -2,18 +2,18 @@
 
 use std::future::Future;
 use std::pin::pin;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use klamm_connect::{Error, Result, TaskContext};
-use tokio::time::{interval, Interval, MissedTickBehavior};
+use tokio::time::{Interval, MissedTickBehavior, interval};
 
 use super::offset::Lsn;
 use super::options::Options;
 use super::revision::Revision;
 use super::{now_ns, pgoutput};
-use crate::postgres::connection::{literal, Connection};
+use crate::postgres::connection::{Connection, literal};
 
 const VERSION_MIN: u32 = 12;
 

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use klamm_connect::{Error, Result};
-use tokio::time::{sleep, Instant};
+use tokio::time::{Instant, sleep};
 
 use super::offset::Lsn;
 use super::options::FOREVER;
 use super::server::Server;
-use crate::postgres::connection::{identifier, literal, Connection, SqlError};
+use crate::postgres::connection::{Connection, SqlError, identifier, literal};
 
 /// The session that last used the slot may take a moment to end.
 const IN_USE_WAIT: Duration = Duration::from_secs(5);
@@ -42,7 +42,9 @@ pub async fn state(server: &mut Server) -> Result<SlotState> {
             "the replication slot {name} belongs to another database, or doesn't use pgoutput: choose another slot.name"
         ))),
         Some(row) if row.flag(2) => Ok(SlotState::Invalidated),
-        Some(row) if row.get(1).is_none() => Err(Error::retriable(format!("the replication slot {name} is being created"))),
+        Some(row) if row.get(1).is_none() => Err(Error::retriable(format!(
+            "the replication slot {name} is being created"
+        ))),
         Some(row) => Ok(SlotState::At(row.parse(1)?)),
     }
 }
@@ -71,7 +73,9 @@ pub async fn start(server: &Server, from: Lsn) -> Result<Connection> {
 pub async fn remove(server: &mut Server) -> Result<()> {
     if state(server).await? != SlotState::Missing {
         let (name, quoted) = (&server.options.slot, literal(&server.options.slot));
-        let sql = format!("SELECT FROM pg_replication_slots s WHERE slot_name = {quoted} AND to_jsonb(s)->>'failover' = 'true'");
+        let sql = format!(
+            "SELECT FROM pg_replication_slots s WHERE slot_name = {quoted} AND to_jsonb(s)->>'failover' = 'true'"
+        );
         if !server.options.slot_fails_over && !server.connection.query(&sql).await?.is_empty() {
             return Err(Error::fatal(format!(
                 "the replication slot {name} has to be replaced, and standbys wouldn't copy the new one: set slot.failover=true"

@@ -11,12 +11,12 @@ use super::options::FOREVER;
 use super::order::Order;
 use super::pgoutput::Cell;
 use super::published::Published;
-use super::server::{Server, LOG_END};
+use super::server::{LOG_END, Server};
 use super::slot;
 use super::table::Table;
 use super::topics::Topics;
-use super::{now_ns, BATCH_BYTES};
-use crate::postgres::connection::{identifier, literal, Connection, Row, SqlError};
+use super::{BATCH_BYTES, now_ns};
+use crate::postgres::connection::{Connection, Row, SqlError, identifier, literal};
 
 /// The states of a query whose table or column has been dropped or renamed.
 pub const UNDEFINED: [&str; 3] = ["42P01", "42703", "3F000"];
@@ -70,7 +70,9 @@ impl Snapshot {
         }
         // Early releases of PostgreSQL 12 take only one statement at a time in a replication session.
         session.query("SAVEPOINT unlocked").await?;
-        let sql = format!("SELECT {LOG_END}, txid_snapshot_xmax(s), txid_snapshot_xmin(s) FROM txid_current_snapshot() s");
+        let sql = format!(
+            "SELECT {LOG_END}, txid_snapshot_xmax(s), txid_snapshot_xmin(s) FROM txid_current_snapshot() s"
+        );
         let row = session.query(&sql).await?.pop().unwrap_or(Row(Vec::new()));
         Topics::check_all(server).await?;
         let published = Published::read(&mut session, &options).await?;

@@ -4,19 +4,19 @@ use std::collections::HashMap;
 
 use futures_util::FutureExt;
 use klamm_connect::{Error, Result};
-use tokio::time::{sleep_until, Instant, Interval};
+use tokio::time::{Instant, Interval, sleep_until};
 
 use super::events::Events;
-use super::incremental::{signal, Incremental};
+use super::incremental::{Incremental, signal};
 use super::offset::{Lsn, Offset};
 use super::options::FOREVER;
 use super::pgoutput::{self, Change, Message};
 use super::revision::Revision;
-use super::server::{ticks, Server};
+use super::server::{Server, ticks};
 use super::streamed::Streamed;
 use super::topics::Topics;
 use super::witness::Witness;
-use super::{gap, now_ns, publication, slot, BATCH_BYTES};
+use super::{BATCH_BYTES, gap, now_ns, publication, slot};
 use crate::postgres::connection::{Connection, SqlError};
 
 pub struct Stream {

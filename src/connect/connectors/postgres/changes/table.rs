@@ -238,7 +238,7 @@ impl Table {
                 Some(Cell::Text(text)) => codec.parse(text),
                 Some(Cell::Unchanged) => match codec.placeholder(&self.options.modes) {
                     None if self.options.on_bad_row == OnFailure::Fail => {
-                        return Err(self.without_placeholder(*index))
+                        return Err(self.without_placeholder(*index));
                     }
                     placeholder => placeholder,
                 },

@@ -9,7 +9,7 @@ use tokio::time::timeout;
 use super::options::{Options, SnapshotMode};
 use super::server::Server;
 use super::{catalog, publication, slot};
-use crate::postgres::connection::{is_about_password, VALIDATION_LOGIN_TIMEOUT};
+use crate::postgres::connection::{VALIDATION_LOGIN_TIMEOUT, is_about_password};
 
 /// Together with the login, this stays within the 20 s that the runtime allows.
 const CHECKS_TIMEOUT: Duration = Duration::from_secs(13);
@@ -23,7 +23,7 @@ pub async fn validate(settings: &Settings, sandbox: &Sandbox) -> Vec<ConfigError
     let mut server = match timeout(VALIDATION_LOGIN_TIMEOUT, login).await {
         Ok(Ok(server)) => server,
         Ok(Err(error)) if is_about_password(&error) => {
-            return vec![ConfigError::new("database.password", error)]
+            return vec![ConfigError::new("database.password", error)];
         }
         Ok(Err(error)) => return vec![ConfigError::new("database.hostname", error)],
         Err(_) => return no_answer(VALIDATION_LOGIN_TIMEOUT),
@@ -71,7 +71,13 @@ async fn may_read(server: &mut Server) -> Result<()> {
 }
 
 async fn logs_enough(server: &mut Server) -> Result<()> {
-    match server.connection.query("SHOW wal_level").await?.first().map(|row| row.text(0)) {
+    match server
+        .connection
+        .query("SHOW wal_level")
+        .await?
+        .first()
+        .map(|row| row.text(0))
+    {
         Some("logical") | None => Ok(()),
         Some(level) => Err(Error::fatal(format!(
             "the server's wal_level is {level}: run ALTER SYSTEM SET wal_level = logical, and restart the server"

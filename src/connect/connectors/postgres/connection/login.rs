@@ -6,16 +6,16 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use klamm_connect::{Error, Result, Sandbox};
-use klamm_transport::{explain, ClientTls, Stream};
+use klamm_transport::{ClientTls, Stream, explain};
 use postgres_protocol::authentication::md5_hash;
-use postgres_protocol::authentication::sasl::{ChannelBinding, ScramSha256, SCRAM_SHA_256};
+use postgres_protocol::authentication::sasl::{ChannelBinding, SCRAM_SHA_256, ScramSha256};
 use postgres_protocol::message::frontend;
 use rustix::net::sockopt;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use super::wire::{tag, Wire};
+use super::wire::{Wire, tag};
 use super::{Connection, Reader, SqlError};
 
 /// How long a login may take in all.
@@ -134,7 +134,7 @@ impl Tls {
                 ClientTls::trusting_any_name(&roots)
             }
             (SslMode::VerifyCa, None) => {
-                return Err(Error::fatal("sslmode verify-ca needs sslrootcert"))
+                return Err(Error::fatal("sslmode verify-ca needs sslrootcert"));
             }
             _ => ClientTls::trusting_anyone(),
         };
@@ -245,7 +245,7 @@ async fn attempt(
                     wire,
                     version,
                     tls_failure: None,
-                })
+                });
             }
             _ => {}
         }

@@ -17,11 +17,11 @@ use klamm_connect::{Error, Result, Sandbox, TaskContext};
 use postgres_protocol::message::frontend;
 
 pub use error::SqlError;
-pub use login::{is_about_password, Endpoint, SslMode, Tls, VALIDATION_LOGIN_TIMEOUT};
+pub use login::{Endpoint, SslMode, Tls, VALIDATION_LOGIN_TIMEOUT, is_about_password};
 pub use pipeline::Pipeline;
 pub use postgres_protocol::escape::{escape_identifier as identifier, escape_literal as literal};
 pub use row::{Reader, Row};
-use wire::{tag, Wire};
+use wire::{Wire, tag};
 
 /// A session with a server. It can be used again after a statement has failed, but not after a call was cancelled,
 /// unless that call says so.
@@ -158,7 +158,7 @@ impl Connection {
                 (tag::COPY_DONE | tag::COMMAND_COMPLETE, _) => {
                     return Err(SqlError::disconnected(
                         "the server has ended the replication",
-                    ))
+                    ));
                 }
                 _ => {}
             }

@@ -1,8 +1,8 @@
 //! [`Pipeline`]: statements with parameters that are sent together.
 
 use bytes::BytesMut;
-use postgres_protocol::message::frontend::{self, BindError};
 use postgres_protocol::IsNull;
+use postgres_protocol::message::frontend::{self, BindError};
 
 use super::SqlError;
 

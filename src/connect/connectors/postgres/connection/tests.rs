@@ -219,11 +219,13 @@ async fn a_silent_or_dead_server_is_a_retriable_error() {
 
     let mut connection = connect(&server, |_| {}).await.unwrap();
     server.kill();
-    assert!(connection
-        .query("SELECT 1")
-        .await
-        .unwrap_err()
-        .is_retriable());
+    assert!(
+        connection
+            .query("SELECT 1")
+            .await
+            .unwrap_err()
+            .is_retriable()
+    );
 }
 
 #[test]

@@ -1,15 +1,15 @@
 //! [`Wire`]: messages over a socket.
 
-use std::future::{poll_fn, Future};
+use std::future::{Future, poll_fn};
 use std::io;
-use std::pin::{pin, Pin};
+use std::pin::{Pin, pin};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::{Buf, Bytes, BytesMut};
-use klamm_transport::{explain, Stream};
+use klamm_transport::{Stream, explain};
 use tokio::io::{AsyncReadExt, AsyncWrite};
-use tokio::time::{timeout_at, Instant};
+use tokio::time::{Instant, timeout_at};
 
 use super::SqlError;
 

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use klamm_connect::{
-    async_trait, ConfigError, Connector, Data, Error, Key, Plugin, Positions, Record, Reporter,
-    Result, Sandbox, Settings, Sink, TaskContext, TopicPartition, Value,
+    ConfigError, Connector, Data, Error, Key, Plugin, Positions, Record, Reporter, Result, Sandbox,
+    Settings, Sink, TaskContext, TopicPartition, Value, async_trait,
 };
 
 use super::keys::{DATE_ORDER, OFFSETS_TABLE, PLACEHOLDER};
@@ -132,7 +132,7 @@ impl EventSink {
                 .flatten()
                 .is_some_and(|it| it.ends_with("SchemaChangeValue")) =>
             {
-                return skip("schema changes are skipped")
+                return skip("schema changes are skipped");
             }
             (Some("t"), _) => return skip("truncations are skipped"),
             (Some("d"), _) => record.value = Data::default(),
@@ -140,7 +140,7 @@ impl EventSink {
             (Some(_), _) => {
                 return Err(Error::data(
                     "the change event has no struct in its field after",
-                ))
+                ));
             }
             (None, _) => {}
         }

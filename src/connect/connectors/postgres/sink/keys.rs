@@ -10,7 +10,11 @@ use super::url;
 use crate::postgres::connection::Endpoint;
 use crate::postgres::markers;
 
-pub const DATE_ORDER: Key = Key::choice("klamm.date.order", &["", "DMY", "MDY"], "How a string such as 01/02/2026 is read as a date. If not set, in the server's order and with a warning.");
+pub const DATE_ORDER: Key = Key::choice(
+    "klamm.date.order",
+    &["", "DMY", "MDY"],
+    "How a string such as 01/02/2026 is read as a date. If not set, in the server's order and with a warning.",
+);
 pub const OFFSETS_TABLE: Key = Key::string(
     "klamm.offsets.table",
     "The table where the connector stores its offsets.",

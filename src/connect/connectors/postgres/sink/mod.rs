@@ -24,11 +24,11 @@ mod url;
 use std::collections::BTreeSet;
 
 use klamm_connect::{
-    async_trait, ConfigError, Connector, Error, ErrorKind, Plugin, Positions, Record, Result,
-    Sandbox, Settings, Sink, TaskContext, TopicPartition, Warnings,
+    ConfigError, Connector, Error, ErrorKind, Plugin, Positions, Record, Result, Sandbox, Settings,
+    Sink, TaskContext, TopicPartition, Warnings, async_trait,
 };
 
-use super::connection::{is_about_password, Connection, SqlError, VALIDATION_LOGIN_TIMEOUT};
+use super::connection::{Connection, SqlError, VALIDATION_LOGIN_TIMEOUT, is_about_password};
 pub use debezium::DEBEZIUM_SINK;
 use keys::Options;
 use offsets::Offsets;

@@ -1,6 +1,6 @@
 //! [`Placeholder`]: what Debezium sends for a large value that an update hasn't changed.
 
-use base64::prelude::{Engine, BASE64_STANDARD, BASE64_URL_SAFE};
+use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE, Engine};
 use klamm_connect::{Error, Value};
 
 use super::types::Meaning;

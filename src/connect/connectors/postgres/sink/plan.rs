@@ -11,7 +11,7 @@ use super::keys::{InsertMode, Options};
 use super::names::TableName;
 use super::placeholder;
 use super::table::{self, Column, Table};
-use super::text::{count_bytes, Encoder};
+use super::text::{Encoder, count_bytes};
 use super::types::{Meaning, TargetKind};
 use crate::postgres::connection::Connection;
 

@@ -9,7 +9,7 @@ use jiff::{Timestamp, Zoned};
 use klamm_connect::{ConfigError, Losses, Result, Settings, Text};
 use regex::Regex;
 
-use crate::postgres::connection::{literal, Connection};
+use crate::postgres::connection::{Connection, literal};
 
 /// A date that doesn't begin with a whole year, also within a range or an array.
 static SHORT_DATE: LazyLock<Regex> = LazyLock::new(|| {

@@ -10,7 +10,7 @@ use super::spelling::Locale;
 use super::text::Encoder;
 use super::transaction::is_refusal;
 use super::types::{Target, TargetKind};
-use crate::postgres::connection::{literal, Connection, Row};
+use crate::postgres::connection::{Connection, Row, literal};
 
 /// A row for each column, or one without a column. A domain has the category and the output function of its base type.
 const DESCRIBE: &str = "

@@ -1,11 +1,11 @@
 //! [`Encoder`]: a value as the text that PostgreSQL reads for its column.
 
 use jiff::tz::TimeZone;
-use klamm_connect::{java, Data, Decimal, Error, Losses, Result, Schema, Text, Type, Value};
+use klamm_connect::{Data, Decimal, Error, Losses, Result, Schema, Text, Type, Value, java};
 
 use super::spelling::Locale;
 use super::time;
-use super::types::{bit_count, Meaning, Target, TargetKind};
+use super::types::{Meaning, Target, TargetKind, bit_count};
 
 /// A schema can claim a length of millions of bits for a value without any bytes.
 const PADDING_MAX: usize = 65_536;
@@ -49,7 +49,9 @@ impl Encoder<'_> {
             (Value::String(text), _, kind @ (TargetKind::Timestamp | TargetKind::Zoneless)) => {
                 let text = self.locale.local(self.locale.normalize(text, self.losses));
                 if kind == TargetKind::Zoneless && self.locale.has_other_zone(&text, self.losses) {
-                    return Err(Error::data("the column would ignore the value's time zone: give it a type with a time zone"));
+                    return Err(Error::data(
+                        "the column would ignore the value's time zone: give it a type with a time zone",
+                    ));
                 }
                 with_era(text)
             }

@@ -1,6 +1,6 @@
 //! What a schema's values mean, and the type of a column for them.
 
-use klamm_connect::{logical, Schema, Type};
+use klamm_connect::{Schema, Type, logical};
 use klamm_value::Logical;
 pub use klamm_value::Unit;
 

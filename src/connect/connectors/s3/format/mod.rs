@@ -9,9 +9,9 @@ use std::io::Write;
 use ::parquet::basic::Compression;
 use flate2::write::GzEncoder;
 use klamm_connect::{
-    java, ConfigError, Data, Error, Field, Record, Result, Schema, Settings, Struct, Type, Value,
+    ConfigError, Data, Error, Field, Record, Result, Schema, Settings, Struct, Type, Value, java,
 };
-use klamm_converters::{write_json, write_json_base64, AvroOptions};
+use klamm_converters::{AvroOptions, write_json, write_json_base64};
 
 use self::avro::{AvroFile, Codec};
 use self::parquet::ParquetFile;

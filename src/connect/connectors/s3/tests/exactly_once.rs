@@ -4,8 +4,8 @@ use std::cell::Cell;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::task::{Context, Poll, Waker};
 
-use futures_util::future::LocalBoxFuture;
 use futures_util::FutureExt;
+use futures_util::future::LocalBoxFuture;
 use object_store::ObjectStoreExt;
 
 use super::*;
@@ -117,9 +117,11 @@ async fn a_recreated_topic_starts_over_and_replaces_no_file() {
     sink.put(numbers(&new, 0..3)).await.unwrap();
     let files: Vec<_> = bucket.files().await.into_iter().collect();
     assert_eq!(files.len(), 3, "{files:?}");
-    assert!(files[0]
-        .0
-        .starts_with("topics/orders/partition=0/orders+0+0000000000-"));
+    assert!(
+        files[0]
+            .0
+            .starts_with("topics/orders/partition=0/orders+0+0000000000-")
+    );
     assert_eq!(files[0].1, files[1].1);
 
     // A zombie that still has the old topic doesn't make the journal forget the new one.

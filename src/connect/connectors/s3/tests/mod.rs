@@ -14,7 +14,7 @@ use klamm_connect::{Data, Value};
 
 use super::keys::*;
 use super::*;
-use crate::sink_fixtures::{config, context, partition, record_at, row, Reports};
+use crate::sink_fixtures::{Reports, config, context, partition, record_at, row};
 use bucket::Bucket;
 
 /// A config for JSON files of three records, with these changes.

@@ -1,7 +1,7 @@
 //! What is sent to a store, and what its answers mean.
 
 use super::*;
-use crate::http::tests::sink::{status, Server};
+use crate::http::tests::sink::{Server, status};
 
 /// A store behind a proxy. A path such as `400-Code` chooses the answer.
 async fn start(changes: &str) -> (Server, Store) {

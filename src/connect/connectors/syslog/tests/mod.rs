@@ -8,14 +8,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use klamm_connect::{Data, Record, Reporter, Source, TaskContext};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpStream, UdpSocket};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use super::{SyslogSource, SOURCE};
-use crate::logs::tests::{settings, Home};
+use super::{SOURCE, SyslogSource};
+use crate::logs::tests::{Home, settings};
 
 const WAIT_MAX: Duration = Duration::from_secs(60);
 

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use klamm_transport::Authority;
 
-use super::{texts, to_json, Receiver};
+use super::{Receiver, texts, to_json};
 use crate::logs::tests::Home;
 
 const SCRIPT: &str = concat!(
@@ -45,11 +45,13 @@ struct Rsyslog(Child);
 impl Rsyslog {
     /// Forwards the lines of the file `input` by an action with these parameters.
     fn start(home: &Home, target: SocketAddr, global: &str, action: &str) -> Rsyslog {
-        assert!(Command::new(SCRIPT)
-            .arg("install")
-            .status()
-            .unwrap()
-            .success());
+        assert!(
+            Command::new(SCRIPT)
+                .arg("install")
+                .status()
+                .unwrap()
+                .success()
+        );
         let directory = home.path("").components().as_path().display().to_string();
         let port = target.port();
         let config = format!(

@@ -19,7 +19,7 @@ use klamm_model::{Backoff, Offset};
 
 use super::subscription::Subscription;
 use crate::config::SinkConfig;
-use crate::task::{client_error, Attempt};
+use crate::task::{Attempt, client_error};
 
 /// How long the partitions of a task that has failed or was paused stay its own.
 const SESSION_TIMEOUT: Duration = Duration::from_secs(10);

@@ -3,14 +3,14 @@
 use std::sync::{Arc, Mutex};
 
 use klamm_client::{Batches, FetchedBatch, ProducerRecord};
-use klamm_connect::{async_trait, Error, Record, Report, Reporter, Result, TopicPartition};
+use klamm_connect::{Error, Record, Report, Reporter, Result, TopicPartition, async_trait};
 use klamm_model::{cut_message, lock};
 use klamm_record::{Header, RecordView};
 
 use super::side_topic::SideTopic;
 use crate::config::SinkConfig;
-use crate::task::errors::{Contents, ErrorHandler, Fault, Stage};
 use crate::task::Attempt;
+use crate::task::errors::{Contents, ErrorHandler, Fault, Stage};
 
 /// What Kafka Connect's converters and transforms throw for a record that they can't handle.
 const EXCEPTION: &str = "org.apache.kafka.connect.errors.DataException";

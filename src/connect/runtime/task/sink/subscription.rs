@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use klamm_connect::{Error, Result, TopicPartition};
-use klamm_engine::metadata::internal_topics::InternalTopic;
 use klamm_engine::metadata::MetadataImage;
+use klamm_engine::metadata::internal_topics::InternalTopic;
 use klamm_model::{Operation, Resource, TopicId};
 
 use crate::config::{SinkConfig, Topics};

@@ -8,7 +8,7 @@ use klamm_connect::{Data, Error, Record, Result, TopicPositions};
 use klamm_model::{Isolation, Offset, Operation, Resource};
 
 use crate::config::check_readable;
-use crate::task::{client_error, Attempt, Host, Rights};
+use crate::task::{Attempt, Host, Rights, client_error};
 
 /// How long the source is held up if there is no new record.
 const FETCH_WAIT: Duration = Duration::from_millis(10);

@@ -11,10 +11,10 @@ mod writer;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::{mpsc, Semaphore, SemaphorePermit};
+use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
 
 use klamm_client::{ProducerConfig, TransactionConfig};
-use klamm_connect::{async_trait, Batch, Error, Record, Reporter, Result, Source, TopicPositions};
+use klamm_connect::{Batch, Error, Record, Reporter, Result, Source, TopicPositions, async_trait};
 use klamm_engine::metadata::MetadataImage;
 use klamm_model::CONNECT_OFFSETS_TOPIC;
 
@@ -24,7 +24,7 @@ use crate::config::SourceConfig;
 use crate::offsets::{self, Claim};
 use commands::Commands;
 use encoded::Encoded;
-use encoder::{contents_of, Encoder};
+use encoder::{Encoder, contents_of};
 use writer::Writer;
 
 /// The size of the batches that wait for the next transaction. The source isn't polled while they fill it.

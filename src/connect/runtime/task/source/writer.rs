@@ -5,17 +5,17 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use tokio::sync::mpsc;
-use tokio::time::{sleep, sleep_until, Instant};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use klamm_client::{ClientError, ProduceError, Producer, TransactionError};
 use klamm_connect::{Error, ErrorKind, Result};
 use klamm_model::{Backoff, ErrorCode, Operation, Timestamp};
 
-use super::encoded::Encoded;
 use super::Queued;
+use super::encoded::Encoded;
 use crate::config::SourceConfig;
 use crate::task::target::Target;
-use crate::task::{transaction_error, Attempt};
+use crate::task::{Attempt, transaction_error};
 
 /// The pause before a transaction is repeated.
 const RETRY_BACKOFF: Backoff = Backoff::new(Duration::from_millis(20), RETRY_DELAY_MAX);

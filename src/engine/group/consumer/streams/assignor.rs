@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::transient::Plan;
 use super::{Progress, Role, StreamsMember, Task, TaskSet};
+use crate::group::MemberId;
 use crate::group::assignor::GroupAssignment;
 use crate::group::consumer::ConsumerState;
-use crate::group::MemberId;
 
 /// An instance of the application.
 struct Process<'a> {

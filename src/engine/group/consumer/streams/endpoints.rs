@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::transient::Plan;
 use super::Role;
-use crate::group::consumer::subscription::Fnv;
+use super::transient::Plan;
 use crate::group::consumer::ConsumerState;
+use crate::group::consumer::subscription::Fnv;
 use crate::group::{CurrentAssignment, Partitions, TopicPartitions};
 
 /// Where an instance of an application answers queries.

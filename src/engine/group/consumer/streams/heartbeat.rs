@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use super::transient::Plan;
 use super::{
-    assignor, endpoints, Status, StatusCode, StreamsHeartbeatAnswer, StreamsHeartbeatRequest,
-    StreamsMember, Topology, Transient,
+    Status, StatusCode, StreamsHeartbeatAnswer, StreamsHeartbeatRequest, StreamsMember, Topology,
+    Transient, assignor, endpoints,
 };
+use crate::group::consumer::ConsumerState;
 use crate::group::consumer::draft::{Draft, Moment};
 use crate::group::consumer::group::Outcome;
 use crate::group::consumer::heartbeat::{
@@ -14,10 +15,9 @@ use crate::group::consumer::heartbeat::{
 };
 use crate::group::consumer::membership::{admit, leave};
 use crate::group::consumer::target::set_targets;
-use crate::group::consumer::ConsumerState;
 use crate::group::{
-    Answer, ConsumerRecord, GroupEpoch, MemberMetadata, Partitions, Viewer, JOIN_EPOCH,
-    STATIC_LEAVE_EPOCH,
+    Answer, ConsumerRecord, GroupEpoch, JOIN_EPOCH, MemberMetadata, Partitions, STATIC_LEAVE_EPOCH,
+    Viewer,
 };
 use klamm_model::{ErrorCode, Refusal, Uptime};
 
@@ -69,7 +69,9 @@ pub(in crate::group::consumer) fn heartbeat(
             .as_ref()
             .filter(|_| common.epoch >= JOIN_EPOCH)
         {
-            let detail = format!("Streams group member {member} encountered a fatal error and requested a shutdown for the entire application.");
+            let detail = format!(
+                "Streams group member {member} encountered a fatal error and requested a shutdown for the entire application."
+            );
             answer
                 .statuses
                 .push(StatusCode::ShutdownApplication.with(detail));
@@ -181,7 +183,9 @@ fn agree_on_topology(
             };
         }
         Some(_) if !draft.state().members().is_empty() => {
-            invalid("The group's members have another topology. Stop all of them, and wait until they have left, before you change it.")?;
+            invalid(
+                "The group's members have another topology. Stop all of them, and wait until they have left, before you change it.",
+            )?;
         }
         known => check_room(moment, known.map_or(0, |it| it.size()), sent.size())?,
     }

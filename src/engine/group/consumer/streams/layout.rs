@@ -162,9 +162,16 @@ fn missing_topics(
     for (name, topic) in BTreeMap::from_iter(topology.internal_topics().map(|it| (&it.name, it))) {
         let partitions = counts.get(name).copied().unwrap_or(0);
         match existing_count(image, name) {
-            None => missing.push(InternalTopic { partitions, ..topic.clone() }),
+            None => missing.push(InternalTopic {
+                partitions,
+                ..topic.clone()
+            }),
             Some(found) if found == partitions => {}
-            Some(found) => return Err(mispartitioned(format!("Existing topic {name} has different number of partitions: expected {partitions}, found {found}"))),
+            Some(found) => {
+                return Err(mispartitioned(format!(
+                    "Existing topic {name} has different number of partitions: expected {partitions}, found {found}"
+                )));
+            }
         }
     }
     Ok(missing)

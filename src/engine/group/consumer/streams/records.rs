@@ -11,8 +11,8 @@ use super::{
     Copartitioning, Endpoint, InternalTopic, Role, StreamsMember, Subtopology, TaskSet, Topology,
 };
 use crate::group::consumer::partition_fields::{put_numbers, read_numbers};
-use crate::group::consumer::records::{decode_value, target_epoch, VALUE_VERSION};
-use crate::group::consumer::{share_records, AssignmentEpochs};
+use crate::group::consumer::records::{VALUE_VERSION, decode_value, target_epoch};
+use crate::group::consumer::{AssignmentEpochs, share_records};
 use crate::group::{
     ConsumerRecord, CurrentAssignment, GroupId, GroupRecord, MemberId, MemberMetadata, MemberState,
     Partitions,

@@ -7,7 +7,7 @@ use std::str::FromStr;
 
 use uuid::Uuid;
 
-use crate::group::consumer::reconcile::{reconcile, Owned, Target};
+use crate::group::consumer::reconcile::{Owned, Target, reconcile};
 use crate::group::consumer::{ConsumerMember, ConsumerState};
 use crate::group::{CurrentAssignment, MemberId, Partitions};
 use klamm_model::TopicId;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::{records, SubtopologyId};
+use super::{SubtopologyId, records};
 use klamm_model::TopicName;
 
 const SUBTOPOLOGIES_MAX: usize = 1_000;
@@ -90,7 +90,9 @@ impl Topology {
     /// Fails if the topology can't work, whichever topics exist.
     pub(super) fn check(&self) -> Result<(), String> {
         if self.subtopologies.len() > SUBTOPOLOGIES_MAX || self.size() > BYTES_MAX {
-            return Err(format!("A topology can have at most {SUBTOPOLOGIES_MAX} subtopologies and {BYTES_MAX} bytes."));
+            return Err(format!(
+                "A topology can have at most {SUBTOPOLOGIES_MAX} subtopologies and {BYTES_MAX} bytes."
+            ));
         }
         for name in self.topics() {
             name.parse::<TopicName>()?;
@@ -105,8 +107,15 @@ impl Topology {
         let sources = self.subtopologies.iter().flat_map(|it| &it.sources);
         let mut counts = sources.map(|name| (name.clone(), 1)).collect();
         super::layout::size_repartition_topics(self, &mut counts);
-        match self.subtopologies.iter().flat_map(Subtopology::inputs).find(|name| !counts.contains_key(*name)) {
-            Some(name) => Err(format!("The number of partitions of {name} is undefined, because no source topic leads to it.")),
+        match self
+            .subtopologies
+            .iter()
+            .flat_map(Subtopology::inputs)
+            .find(|name| !counts.contains_key(*name))
+        {
+            Some(name) => Err(format!(
+                "The number of partitions of {name} is undefined, because no source topic leads to it."
+            )),
             None => Ok(()),
         }
     }

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use super::{
     DescribedStreams, Layout, Progress, Status, StreamsHeartbeatRequest, TaskOffsets, Topology,
 };
-use crate::group::consumer::subscription::Fnv;
 use crate::group::consumer::ConsumerState;
-use crate::group::{ConsumerHeartbeatRequest, GroupId, MemberId, Partitions, JOIN_EPOCH};
+use crate::group::consumer::subscription::Fnv;
+use crate::group::{ConsumerHeartbeatRequest, GroupId, JOIN_EPOCH, MemberId, Partitions};
 use crate::metadata::{MetadataImage, StreamsConfig};
 use klamm_model::Uptime;
 

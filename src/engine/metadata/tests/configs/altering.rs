@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::*;
-use crate::metadata::alter_configs::{alter_topic_configs, ConfigChange, TopicConfigChanges};
+use crate::metadata::alter_configs::{ConfigChange, TopicConfigChanges, alter_topic_configs};
 use klamm_model::ErrorCode as E;
 
 /// Alters the configs of a topic `t`, which has `retention.ms=1` and `segment.ms=2`.

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::*;
-use crate::metadata::alter_configs::{alter_topic_configs, ConfigChange, TopicConfigChanges};
+use crate::metadata::alter_configs::{ConfigChange, TopicConfigChanges, alter_topic_configs};
 use crate::metadata::fence_broker::{fence_broker, unfence_broker};
 
 /// A topic with a replica in sync and another that is only eligible, since two should be in sync.

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::*;
-use crate::metadata::alter_configs::{alter_topic_configs, ConfigChange, TopicConfigChanges};
+use crate::metadata::alter_configs::{ConfigChange, TopicConfigChanges, alter_topic_configs};
 use crate::metadata::topic_config::check_settings;
 use klamm_model::ErrorCode as E;
 
@@ -192,10 +192,14 @@ fn a_topic_takes_no_larger_messages_than_requests_can_carry() {
 #[test]
 fn a_brokers_defaults_are_checked_like_a_topics_settings() {
     let refused = |name, value: &str| BrokerDefaults::new([(name, value.to_string())]).unwrap_err();
-    assert!(refused("log.segment.bytes", "1")
-        .message
-        .contains("segment.bytes"));
-    assert!(refused("segment.bytes", "2000000")
-        .message
-        .contains("Unknown"));
+    assert!(
+        refused("log.segment.bytes", "1")
+            .message
+            .contains("segment.bytes")
+    );
+    assert!(
+        refused("segment.bytes", "2000000")
+            .message
+            .contains("Unknown")
+    );
 }

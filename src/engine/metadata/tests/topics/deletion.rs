@@ -1,7 +1,7 @@
 //! Deleted topics.
 
 use super::*;
-use crate::metadata::delete_topics::{delete_topics, TopicRef};
+use crate::metadata::delete_topics::{TopicRef, delete_topics};
 use klamm_model::ErrorCode as E;
 
 #[test]

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::*;
-use crate::metadata::create_topics::{create_topics, NewTopic, NewTopicDefaults};
+use crate::metadata::create_topics::{NewTopic, NewTopicDefaults, create_topics};
 
 mod creation;
 mod deletion;

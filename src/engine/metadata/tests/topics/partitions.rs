@@ -1,7 +1,7 @@
 //! Partitions that are added to a topic.
 
 use super::*;
-use crate::metadata::create_partitions::{create_partitions, NewPartitions};
+use crate::metadata::create_partitions::{NewPartitions, create_partitions};
 use klamm_model::ErrorCode as E;
 
 /// A request for so many partitions of the topic `t`.
@@ -85,7 +85,9 @@ fn invalid_requests_for_partitions_are_refused() {
         assert!(refusal.message.contains(words), "{refusal}");
     }
     let twice = decide_all(&[more(3, None), more(4, None)]);
-    assert!(twice
-        .iter()
-        .all(|d| d.as_ref().unwrap_err().code == E::InvalidRequest));
+    assert!(
+        twice
+            .iter()
+            .all(|d| d.as_ref().unwrap_err().code == E::InvalidRequest)
+    );
 }

@@ -1,7 +1,7 @@
 //! The brokers on which replicas are placed.
 
 use super::*;
-use crate::metadata::create_partitions::{create_partitions, NewPartitions};
+use crate::metadata::create_partitions::{NewPartitions, create_partitions};
 use klamm_model::ErrorCode as E;
 
 #[test]

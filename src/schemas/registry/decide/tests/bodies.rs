@@ -1,6 +1,6 @@
 //! The forms of JSON that Confluent's registry reads.
 
-use super::{read, schema, Topic};
+use super::{Topic, read, schema};
 use crate::Request;
 
 fn register(body: &[u8]) -> Result<Request, String> {

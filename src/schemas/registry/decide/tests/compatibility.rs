@@ -1,6 +1,6 @@
 //! Levels, and what a test says.
 
-use super::{schema, Topic};
+use super::{Topic, schema};
 use crate::Record;
 
 const YES: &str = r#"{"is_compatible":true}"#;

@@ -1,6 +1,6 @@
 //! Configs at all levels.
 
-use super::{schema, Topic};
+use super::{Topic, schema};
 
 #[test]
 fn subjects_have_the_config_above_them() {

@@ -1,6 +1,6 @@
 //! Schemas of the formats other than Avro.
 
-use super::{schema, Topic};
+use super::{Topic, schema};
 
 const PROTOBUF: &str = r#","schemaType":"PROTOBUF""#;
 const JSON: &str = r#","schemaType":"JSON""#;

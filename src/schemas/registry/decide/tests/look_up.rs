@@ -1,6 +1,6 @@
 //! Requests for versions and for what a subject has.
 
-use super::{schema, Topic};
+use super::{Topic, schema};
 
 const INT: &str = r#"{"subject":"a","version":1,"id":1,"schema":"\"int\""}"#;
 const LONG: &str = r#"{"subject":"a","version":2,"id":2,"schema":"\"long\""}"#;

@@ -1,6 +1,6 @@
 //! Modes, and imports.
 
-use super::{schema, Topic};
+use super::{Topic, schema};
 
 const INT: &str = r#"{"id":1,"version":1,"schema":"\"int\""}"#;
 

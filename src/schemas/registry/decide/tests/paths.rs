@@ -1,6 +1,6 @@
 //! Paths, methods and queries.
 
-use super::{read, Topic};
+use super::{Topic, read};
 use crate::{Deleted, Filter, Page, Presentation, Request, SubjectVersion, VersionId};
 
 #[test]

@@ -1,6 +1,6 @@
 //! Schemas that refer to others.
 
-use super::{schema, Topic};
+use super::{Topic, schema};
 
 const MONEY: &str = r#"{"type":"record","name":"Money","fields":[{"name":"cents","type":"long"}]}"#;
 const ORDER: &str = r#"{"type":"record","name":"Order","fields":[{"name":"sum","type":"Money"}]}"#;

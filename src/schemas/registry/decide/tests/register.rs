@@ -1,6 +1,6 @@
 //! Ids, numbers and records of new versions.
 
-use super::{schema, Topic};
+use super::{Topic, schema};
 use crate::{Registry, Settings};
 
 const INT_1: &str = r#"{"id":1,"version":1,"schema":"\"int\""}"#;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 
-use super::{schema, Topic};
+use super::{Topic, schema};
 use crate::{Record, Registry};
 
 const SUBJECTS: [&str; 4] = ["a", "b", ":.x:a", ":.y:b"];

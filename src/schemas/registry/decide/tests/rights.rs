@@ -1,9 +1,9 @@
 //! What callers with few rights can see and change.
 
 use klamm_model::Operation::{self, *};
-use klamm_model::{Resource, CLUSTER_RESOURCE_NAME as CLUSTER};
+use klamm_model::{CLUSTER_RESOURCE_NAME as CLUSTER, Resource};
 
-use super::{read, schema, without_guids, Topic};
+use super::{Topic, read, schema, without_guids};
 use crate::{Answer, Rights};
 
 const CENTS: &str = r#"{"type":"fixed","name":"Cents","size":8}"#;

@@ -1,6 +1,6 @@
 //! Tags in the texts of schemas.
 
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 use super::Topic;
 

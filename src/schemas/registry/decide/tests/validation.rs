@@ -6,7 +6,7 @@ use klamm_model::SubjectNameStrategy::{self, RecordName, TopicName, TopicRecordN
 use klamm_schema::{RecordPart, SchemaIdentifier};
 use serde_json::Value;
 
-use super::{schema, Topic};
+use super::{Topic, schema};
 use crate::Validator;
 
 const AVRO: &str =

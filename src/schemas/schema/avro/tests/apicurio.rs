@@ -3,14 +3,14 @@
 //! Apicurio asks the `SchemaValidator` of Avro 1.11.1. Confluent's registry asks `SchemaCompatibility`, and `java` checks that
 //! we agree with it on these pairs.
 
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 use super::{parse, random};
-use crate::avro::types::{Kind, Types};
-use crate::avro::AvroSchema;
-use crate::oracle::apicurio::{cases, class_in, explain, Case};
-use crate::oracle::seeds;
 use crate::SchemaType;
+use crate::avro::AvroSchema;
+use crate::avro::types::{Kind, Types};
+use crate::oracle::apicurio::{Case, cases, class_in, explain};
+use crate::oracle::seeds;
 
 /// Parts of Apicurio's exceptions, and their classes.
 const EXCEPTIONS: [(&str, &str); 6] = [

@@ -1,8 +1,8 @@
 //! Records to JSON and back.
 
 use super::{parse, random, record};
-use crate::avro::AvroSchema;
 use crate::AvroJson::{Standard, Underlying};
+use crate::avro::AvroSchema;
 
 /// Encodes the JSON text, checks how it is written then, and returns the bytes.
 fn there_and_back(schema: &AvroSchema, json: &str, written: &str) -> Vec<u8> {

@@ -32,7 +32,9 @@ fn java_agrees() {
         elsewhere += usize::from(!same_verdict(ours, java, context));
     });
     let count = pairs.len();
-    println!("{count} pairs, {compatible} compatible; in {elsewhere} Java gives another place for a difference");
+    println!(
+        "{count} pairs, {compatible} compatible; in {elsewhere} Java gives another place for a difference"
+    );
     assert!(elsewhere < pairs.len() / 100);
 }
 

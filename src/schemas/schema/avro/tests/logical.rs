@@ -1,8 +1,8 @@
 //! Logical types as people write them.
 
 use super::{parse, record};
-use crate::avro::AvroSchema;
 use crate::AvroJson::{Readable, Underlying};
+use crate::avro::AvroSchema;
 
 const PRICE: &str = r#"{"type":"bytes","logicalType":"decimal","precision":9,"scale":2}"#;
 const UUID: &str = r#""123e4567-e89b-12d3-a456-426614174000""#;

@@ -3,7 +3,7 @@
 use super::super::graph::{Criterion, Kind as SchemaKind, Member, SchemaId};
 use super::super::pattern::Pattern;
 use super::kinds::{self, Kind};
-use super::{arrays, combined, objects, scalars, Comparison, Pair};
+use super::{Comparison, Pair, arrays, combined, objects, scalars};
 
 /// Where something is below a pair: a keyword, and perhaps a name or a position below that.
 #[derive(Clone, Copy, Debug)]

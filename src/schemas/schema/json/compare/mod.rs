@@ -19,7 +19,7 @@ use std::collections::{HashMap, HashSet};
 
 use super::graph::{Graph, Kind, Schema, SchemaId};
 use crate::Difference;
-use judge::{judge, Judgement};
+use judge::{Judgement, judge};
 
 /// Steps of the searches that can take more than one for each subschema: partners in large combinations with many changes, and
 /// patterns for names. When none is left, such searches find nothing.

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use super::super::document::escape_step;
 use super::judge::{Spot, Step};
-use super::{kinds, Comparison, Pair};
+use super::{Comparison, Pair, kinds};
 use crate::Difference;
 
 /// A change in a part that many others refer to is listed at each of these places. This is enough for people.

@@ -1,12 +1,12 @@
 //! Explains each verdict that differs from Apicurio's, by looking for a witness: a value that the writer accepts and the reader
 //! refuses.
 
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 use super::{random, validator::accepts};
-use crate::oracle::apicurio::{cases, class_in, explain, Case};
-use crate::oracle::seeds;
 use crate::SchemaType;
+use crate::oracle::apicurio::{Case, cases, class_in, explain};
+use crate::oracle::seeds;
 
 /// How many values of each schema are tried as a witness.
 const SAMPLES: usize = 500;

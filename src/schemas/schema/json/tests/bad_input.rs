@@ -1,6 +1,6 @@
 //! Texts that are no schemas get an error with a place, and large ones get an answer soon.
 
-use super::{differences, parse, JsonSchema};
+use super::{JsonSchema, differences, parse};
 
 fn error(text: &str) -> String {
     match JsonSchema::parse(text, &[]) {
@@ -73,21 +73,39 @@ fn bad_json() {
 #[test]
 fn bad_keywords() {
     for (text, expected) in [
-        ("[]", "a schema must be an object or a boolean, not an array (at /)"),
+        (
+            "[]",
+            "a schema must be an object or a boolean, not an array (at /)",
+        ),
         (r#"{"type":"strin"}"#, "unknown type \"strin\" (at /type)"),
-        (r#"{"type":5}"#, "type must be a string or an array of strings (at /type)"),
+        (
+            r#"{"type":5}"#,
+            "type must be a string or an array of strings (at /type)",
+        ),
         (
             r#"{"properties":{"a/b":{"maxLength":"1"}}}"#,
             "expected a number, not a string (at /properties/a~1b/maxLength)",
         ),
-        (r#"{"maxLength":1.5}"#, "expected an integer (at /maxLength)"),
-        (r#"{"multipleOf":0}"#, "multipleOf must not be 0 (at /multipleOf)"),
+        (
+            r#"{"maxLength":1.5}"#,
+            "expected an integer (at /maxLength)",
+        ),
+        (
+            r#"{"multipleOf":0}"#,
+            "multipleOf must not be 0 (at /multipleOf)",
+        ),
         (
             r#"{"properties":{"a":{"required":true}}}"#,
             "expected an array of names, not a boolean (at /properties/a/required)",
         ),
-        (r#"{"anyOf":[true,1]}"#, "a schema must be an object or a boolean, not a number (at /anyOf/1)"),
-        (r#"{"pattern":"(a"}"#, "invalid regular expression: unclosed group (at /pattern)"),
+        (
+            r#"{"anyOf":[true,1]}"#,
+            "a schema must be an object or a boolean, not a number (at /anyOf/1)",
+        ),
+        (
+            r#"{"pattern":"(a"}"#,
+            "invalid regular expression: unclosed group (at /pattern)",
+        ),
         (
             r#"{"patternProperties":{"[":{}}}"#,
             "invalid regular expression: unclosed character class (at /patternProperties/[)",
@@ -96,13 +114,19 @@ fn bad_keywords() {
             r#"{"items":{"$ref":"b"}}"#,
             "unknown reference \"b\": neither the schema nor its references have it (at /items/$ref)",
         ),
-        (r##"{"$ref":"#"}"##, "the references form a cycle (at /$ref)"),
+        (
+            r##"{"$ref":"#"}"##,
+            "the references form a cycle (at /$ref)",
+        ),
         (
             r##"{"items":{"$ref":"#/$defs/a"},"$defs":{"a":{"$ref":"#/$defs/b"},"b":{"$ref":"#/$defs/a"}}}"##,
             "the references form a cycle (at /items/$ref)",
         ),
         (r#"{"$id":4}"#, "expected a string, not a number (at /$id)"),
-        (r#"{"readOnly":"yes"}"#, "expected a boolean, not a string (at /readOnly)"),
+        (
+            r#"{"readOnly":"yes"}"#,
+            "expected a boolean, not a string (at /readOnly)",
+        ),
         (r#"{"$schema":4}"#, "$schema must be a string (at /$schema)"),
     ] {
         assert_eq!(error(text), expected);

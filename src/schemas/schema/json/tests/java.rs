@@ -1,6 +1,6 @@
 //! The same texts as Jackson's, and the same schemas are valid as for the library that Java's registries read drafts 4 to 7 with.
 
-use super::{random, JsonSchema};
+use super::{JsonSchema, random};
 use crate::oracle::judge;
 
 const KEYWORDS: &str = "type enum const allOf anyOf oneOf not if then else minLength maxLength pattern format minimum \

@@ -3,7 +3,7 @@
 //!
 //! The schemas leave out what Confluent's rules pass over: see `changes_without_a_rule` in `verdicts`.
 
-use serde_json::{json, Map, Value};
+use serde_json::{Map, Value, json};
 
 use super::{differences, parse, validator::accepts};
 

@@ -1,6 +1,6 @@
 //! Schemas that refer to others and to themselves.
 
-use super::{differences, parse, JsonSchema};
+use super::{JsonSchema, differences, parse};
 use crate::Reference;
 
 fn reference(name: &str, text: &str, references: Vec<Reference>) -> Reference {

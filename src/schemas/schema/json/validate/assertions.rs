@@ -2,10 +2,10 @@
 
 use std::collections::HashMap;
 
+use super::Exhausted;
 use super::problem::{Checked, Problem};
 use super::rules::{Assertion, Type, Unit, Values};
 use super::run::{Instance, Run};
-use super::Exhausted;
 use crate::json::document::{Form, NodeId, Value};
 use klamm_value::Digits;
 

@@ -9,7 +9,7 @@ use super::rules::{
     Applicator, Assertion, Bound, Contains, Id, Number, Properties, Rules, Subschema, Type, Unit,
     Values,
 };
-use crate::json::document::{shorten, Document, Form, NodeId, Value};
+use crate::json::document::{Document, Form, NodeId, Value, shorten};
 use crate::json::keywords::{Draft, Keyword, Keywords};
 use crate::json::library::{Library, Place, Target};
 use crate::json::uri::split_fragment;

@@ -5,8 +5,8 @@ use std::fmt::{self, Display, Formatter};
 use thiserror::Error;
 
 use super::rules::{Bound, Type, Unit};
-use super::{Exhausted, BASE_STEPS, DEEPEST, STEPS_PER_BYTE};
-use crate::json::document::{shorten, NodeId, ROOT};
+use super::{BASE_STEPS, DEEPEST, Exhausted, STEPS_PER_BYTE};
+use crate::json::document::{NodeId, ROOT, shorten};
 use klamm_model::join;
 
 pub(super) type Checked<'a, T = ()> = Result<T, Failure<'a>>;

@@ -8,7 +8,7 @@ use fancy_regex::{Assertion, Expr, LookAround};
 use regex_syntax::hir::{Class, HirKind};
 
 use super::bits::Bits;
-use super::{Budget, Exhausted, BYTES_PER_STEP};
+use super::{BYTES_PER_STEP, Budget, Exhausted};
 use crate::json::dialect::translate;
 
 /// The size of one pattern: its parts with all counted repetitions written out, and the ranges of its classes.

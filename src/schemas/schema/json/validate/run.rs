@@ -6,8 +6,8 @@
 use super::bits::Bits;
 use super::problem::{Checked, Failure, Problem};
 use super::rules::{Applicator, Id, Rules, Subschema};
-use super::{Budget, Exhausted, DEEPEST};
-use crate::json::document::{Document, NodeId, Value, ROOT};
+use super::{Budget, DEEPEST, Exhausted};
+use crate::json::document::{Document, NodeId, ROOT, Value};
 
 /// A value of the record, or the name of a property.
 #[derive(Clone, Copy)]

@@ -2,9 +2,9 @@
 
 use prost_reflect::{DynamicMessage, Kind, MapKey, ReflectMessage, Value as Reflected};
 
-use super::{number, present, text, BYTES, DOUBLE, FLOAT, STRING};
+use super::{BYTES, DOUBLE, FLOAT, STRING, number, present, text};
 use crate::protobuf::parser;
-use crate::protobuf::tree::{print_float, Setting, Value};
+use crate::protobuf::tree::{Setting, Value, print_float};
 
 /// The parameters that Confluent writes with their value first.
 const VALUE_FIRST: [&str; 2] = ["precision", "scale"];

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use prost_reflect::{Kind, MessageDescriptor};
 
 use crate::protobuf::names::{Names, Scope};
-use crate::protobuf::tree::{print_float, Setting, Value};
+use crate::protobuf::tree::{Setting, Value, print_float};
 
 /// Options that can't be found keep their form.
 pub fn normalize_options(options: &mut Vec<Setting>, names: &Names, scope: &Scope) {

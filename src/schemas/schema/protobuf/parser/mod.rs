@@ -10,7 +10,7 @@ use lexer::{Lexer, Token};
 use super::map_entry::{is_map_entry, map_type};
 use super::tree::{
     Enum, EnumValue, Extend, Extensions, Field, FieldType, File, Group, Import, ImportKind, Label,
-    Message, Method, MethodType, Numbers, Oneof, Reserved, ReservedItem, Service, MAX_FIELD_NUMBER,
+    MAX_FIELD_NUMBER, Message, Method, MethodType, Numbers, Oneof, Reserved, ReservedItem, Service,
 };
 use crate::SchemaError;
 
@@ -78,7 +78,7 @@ impl Parser<'_> {
                 "edition" => {
                     return Err(self
                         .lexer
-                        .error("editions aren't supported, only proto2 and proto3"))
+                        .error("editions aren't supported, only proto2 and proto3"));
                 }
                 _ => return Err(self.lexer.expected("a declaration")),
             }

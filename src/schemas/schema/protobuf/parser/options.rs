@@ -2,10 +2,10 @@
 
 use indexmap::IndexMap;
 
-use super::lexer::Token;
 use super::Parser;
-use crate::protobuf::tree::{NamePart, Setting, Value};
+use super::lexer::Token;
 use crate::SchemaError;
+use crate::protobuf::tree::{NamePart, Setting, Value};
 
 impl Parser<'_> {
     /// An `option` statement.

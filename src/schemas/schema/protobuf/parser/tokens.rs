@@ -1,7 +1,7 @@
 //! Takes single tokens and says what should have been there.
 
-use super::lexer::Token;
 use super::Parser;
+use super::lexer::Token;
 use crate::SchemaError;
 
 /// Messages in messages, and lists and maps in options.

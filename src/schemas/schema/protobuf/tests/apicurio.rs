@@ -3,9 +3,9 @@
 use super::parse;
 use super::properties::{misread, pair};
 use super::random::Random;
-use crate::oracle::apicurio::{cases, class_in, explain, Case};
-use crate::oracle::seeds;
 use crate::SchemaType;
+use crate::oracle::apicurio::{Case, cases, class_in, explain};
+use crate::oracle::seeds;
 
 /// Parts of Apicurio's reasons, and their classes. They count only if the reader gets all values right.
 const HARMLESS: [(&str, &str); 4] = [

@@ -1,7 +1,7 @@
 //! Texts that are no schema, and texts that look odd but are one.
 
 use super::random::Random;
-use super::{parse, parse_with, proto3, reference, ProtobufSchema};
+use super::{ProtobufSchema, parse, parse_with, proto3, reference};
 use crate::{Reference, SchemaError};
 
 fn error(text: &str, references: &[Reference]) -> SchemaError {
@@ -178,9 +178,11 @@ fn an_unknown_import_matters_only_for_types() {
     let with_option =
         proto3("import \"rules.proto\"; message M { int32 a = 1 [(rules.field).min = 5]; }");
     let schema = parse(&with_option);
-    assert!(schema
-        .text()
-        .contains("int32 a = 1 [(rules.field).min = 5];"));
+    assert!(
+        schema
+            .text()
+            .contains("int32 a = 1 [(rules.field).min = 5];")
+    );
     assert!(!parse(&schema.serialized()).text().contains("rules"));
     let with_type = proto3("import \"other.proto\"; message M { Other a = 1; }");
     let message =

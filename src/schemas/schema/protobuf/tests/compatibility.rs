@@ -1,6 +1,6 @@
 //! Which changes Confluent's registry refuses, and what it calls them.
 
-use super::{parse, parse_with, proto3, reference, ProtobufSchema};
+use super::{ProtobufSchema, parse, parse_with, proto3, reference};
 
 /// What changed, the writer's fields in a message `M` of proto3, the reader's, and the differences with their places.
 const FIELDS: &str = "
@@ -109,7 +109,9 @@ fn imported_types_are_compared_by_their_content() {
         FIELD_NAMED_TYPE_CHANGED /M/1, FIELD_NAMED_TYPE_CHANGED /M/2, FIELD_NAMED_TYPE_CHANGED /U/1";
     assert_eq!(differences(&after, &before), expected);
     assert_eq!(differences(&before, &with_import("int32 b = 2;")), "");
-    let moved = proto3("message M { T t = 1; map<string, T> m = 2; } message T { U u = 1; } message U { T t = 1; }");
+    let moved = proto3(
+        "message M { T t = 1; map<string, T> m = 2; } message T { U u = 1; } message U { T t = 1; }",
+    );
     assert_eq!(differences(&parse(&moved), &before), "");
 }
 

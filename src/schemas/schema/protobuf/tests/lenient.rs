@@ -1,10 +1,10 @@
 //! Schemas that Confluent's registry takes, although a Protobuf compiler doesn't.
 
-use base64::prelude::{Engine, BASE64_STANDARD};
+use base64::prelude::{BASE64_STANDARD, Engine};
 use prost_reflect::prost::Message;
 use prost_reflect::prost_types::FileDescriptorProto;
 
-use super::{parse, parse_with, proto3, reference, ProtobufSchema};
+use super::{ProtobufSchema, parse, parse_with, proto3, reference};
 use crate::{Reference, SchemaError};
 
 fn assert_round_trip(schema: &ProtobufSchema, json: &str) {

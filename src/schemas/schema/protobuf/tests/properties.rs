@@ -5,7 +5,7 @@ use prost_reflect::prost_types::{DescriptorProto, FileDescriptorProto};
 use prost_reflect::{DynamicMessage, Kind, MapKey, MessageDescriptor, ReflectMessage, Value};
 
 use super::random::{Maker, Random};
-use super::{parse, ProtobufSchema};
+use super::{ProtobufSchema, parse};
 use crate::protobuf::printer::print;
 use crate::protobuf::tree::{Field, FieldType, File, Label, Message, Oneof};
 

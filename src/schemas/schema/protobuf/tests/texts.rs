@@ -1,6 +1,6 @@
 //! The stored text, the normal text and the text of a descriptor.
 
-use base64::prelude::{Engine, BASE64_STANDARD};
+use base64::prelude::{BASE64_STANDARD, Engine};
 
 use super::{parse, parse_with, proto3, reference};
 use crate::protobuf::descriptor_text;
@@ -173,9 +173,11 @@ fn strings_keep_their_bytes() {
         "{}",
         schema.text()
     );
-    assert!(parse(&schema.serialized())
-        .text()
-        .contains(r#"[default = "\377\000éé\n?\"\'"]"#));
+    assert!(
+        parse(&schema.serialized())
+            .text()
+            .contains(r#"[default = "\377\000éé\n?\"\'"]"#)
+    );
 }
 
 #[test]
@@ -183,9 +185,11 @@ fn large_numbers_get_an_exponent() {
     let schema = parse("message M { optional double a = 1 [default = 123.456e78]; }");
     assert!(schema.text().contains("[default = 123.456e78]"));
     assert!(schema.normalized_text().contains("[default = 1.23456e80]"));
-    assert!(parse(&schema.serialized())
-        .text()
-        .contains("[default = 1.23456e80]"));
+    assert!(
+        parse(&schema.serialized())
+            .text()
+            .contains("[default = 1.23456e80]")
+    );
 }
 
 #[test]

@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::super::tests::{location, make_parent, read_all_from, stamp, sync, DIR, NOW};
+use super::super::tests::{DIR, NOW, location, make_parent, read_all_from, stamp, sync};
 use super::*;
 use crate::fs::{FaultyFs, Random};
 use crate::log::{LogConfig, Shutdown};
 use klamm_model::LeaderEpoch;
-use klamm_record::{checksum, Batch, BatchBuilder, BatchHeader, Codec, Header, ProducerStamp};
+use klamm_record::{Batch, BatchBuilder, BatchHeader, Codec, Header, ProducerStamp, checksum};
 
 mod cleaning;
 mod failures;

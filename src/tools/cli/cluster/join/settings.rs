@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use serde_json::Value;
 
-use klamm_config::{without_defaults, Host, Settings};
+use klamm_config::{Host, Settings, without_defaults};
 use klamm_node::Invitation;
 
 use crate::client_files::CA_FILE;

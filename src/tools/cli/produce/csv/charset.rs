@@ -48,8 +48,14 @@ impl Charset {
             (before, Err(_)) => {
                 let (text, _) = WINDOWS_1252.decode_without_bom_handling(line);
                 let has_undefined = text.contains(|it: char| it.is_control() && !it.is_ascii());
-                if has_undefined || line.split(u8::is_ascii).any(|it| it.len() >= FOREIGN_RUN_BYTES) {
-                    return Err(format!("line {number} isn't UTF-8, and doesn't look like Windows-1252; add --encoding NAME"));
+                if has_undefined
+                    || line
+                        .split(u8::is_ascii)
+                        .any(|it| it.len() >= FOREIGN_RUN_BYTES)
+                {
+                    return Err(format!(
+                        "line {number} isn't UTF-8, and doesn't look like Windows-1252; add --encoding NAME"
+                    ));
                 }
                 if let Charset::Unknown = before {
                     let mut words = text.split(|it: char| it.is_ascii() && !it.is_alphabetic());

@@ -8,8 +8,8 @@ use serde_json::Value;
 use super::cells::Row;
 use super::declared::Fields;
 use super::numbers::DecimalMark::Comma;
-use super::types::{means_missing, Mark, Misfit, Type};
-use super::{header, Notes, Options};
+use super::types::{Mark, Misfit, Type, means_missing};
+use super::{Notes, Options, header};
 use crate::produce::entry::{Content, Entry};
 
 /// The columns of each type that the summary names.
@@ -247,12 +247,25 @@ impl Columns {
         }
         match json {
             Ok(json) => Ok(json),
-            Err(Misfit::Ambiguous) => Err(format!("{} is ambiguous; add --decimal-mark point, --decimal-mark comma or --text-column NAME", place())),
+            Err(Misfit::Ambiguous) => Err(format!(
+                "{} is ambiguous; add --decimal-mark point, --decimal-mark comma or --text-column NAME",
+                place()
+            )),
             Err(Misfit::OtherType) if matches!(column.kind, Type::Number | Type::Boolean) => {
-                notes.once("misfit", index, || format!("{} isn't a {}; such cells stay text", place(), column.kind.name()));
+                notes.once("misfit", index, || {
+                    format!(
+                        "{} isn't a {}; such cells stay text",
+                        place(),
+                        column.kind.name()
+                    )
+                });
                 Ok(Value::from(&**cell).to_string())
             }
-            Err(Misfit::OtherType) => Err(format!("{} isn't a {}, which the schema requires", place(), column.kind.name())),
+            Err(Misfit::OtherType) => Err(format!(
+                "{} isn't a {}, which the schema requires",
+                place(),
+                column.kind.name()
+            )),
         }
     }
 
@@ -298,8 +311,14 @@ impl Columns {
         let (first, last) = (row.line, row.line + text.matches('\n').count() as u64);
         let (subject, doubt) = match self.columns.len() > 1 && text.split('\n').all(is_row) {
             // Prose has commas, so it may look like rows of texts.
-            true if self.separator == ',' && self.are_all_text() => ("rows", ", although each looks like a row"),
-            true => return Err(format!("quotes join lines {first} to {last}, but each looks like a row; add --quoting none for several rows, or --quoting standard for one")),
+            true if self.separator == ',' && self.are_all_text() => {
+                ("rows", ", although each looks like a row")
+            }
+            true => {
+                return Err(format!(
+                    "quotes join lines {first} to {last}, but each looks like a row; add --quoting none for several rows, or --quoting standard for one"
+                ));
+            }
             false => ("lines", ""),
         };
         notes.once(subject, 0, || format!("quotes join lines {first} to {last}{doubt}, and may join later ones; --quoting none makes each line a row"));
@@ -312,7 +331,9 @@ impl Columns {
         let is_unnamed = |index: usize| self.columns.get(index).is_none_or(|it| it.name.is_empty());
         if let Some(index) = (0..width).find(|it| !row.cells[*it].is_empty() && is_unnamed(*it)) {
             let (column, source) = (index + 1, self.source());
-            return Err(format!("line {line}: column {column} has a value, but no name in {source}; name it there, or check --separator"));
+            return Err(format!(
+                "line {line}: column {column} has a value, but no name in {source}; name it there, or check --separator"
+            ));
         }
         if width == 1 && count > 1 {
             return Err(format!(

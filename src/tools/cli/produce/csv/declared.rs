@@ -2,9 +2,9 @@
 
 use std::collections::HashMap;
 
+use klamm_schema::Schema;
 use klamm_schema::avro::model::{Kind, Primitive, TypeId, Types};
 use klamm_schema::json::Part;
-use klamm_schema::Schema;
 use klamm_value::Logical;
 
 use super::types::Type;

@@ -2,9 +2,9 @@
 
 use std::collections::HashSet;
 
-use super::cells::{most_common, Row};
-use super::types::{is_number, means_missing};
 use super::Options;
+use super::cells::{Row, most_common};
+use super::types::{is_number, means_missing};
 
 /// The rows above the header that may be titles.
 const TITLES_MAX: usize = 10;
@@ -31,9 +31,11 @@ pub fn find(rows: &[Row], options: &Options) -> Result<Option<usize>, String> {
     }
     let line = rows[index].line;
     match value_in(&rows[index], &rows[index + 1..]) {
-    Some(cell) => Err(format!("line {line} must name the columns, but {cell:.40} looks like a value; add --columns NAMES if the table has no header, or --header-line {line} if this is it, or check --separator")),
-    None => Ok(Some(index)),
-}
+        Some(cell) => Err(format!(
+            "line {line} must name the columns, but {cell:.40} looks like a value; add --columns NAMES if the table has no header, or --header-line {line} if this is it, or check --separator"
+        )),
+        None => Ok(Some(index)),
+    }
 }
 
 /// In a table of nothing but text, any row looks like a header. So a supposed title may be the real header: it may lack some
@@ -181,7 +183,7 @@ fn value_in<'a>(header: &'a Row, rows: &[Row]) -> Option<&'a String> {
         let is_value = match shape(cell) {
             None => false,
             Some(Shape::Word) if !shapes.is_empty() && !shapes.contains(&Shape::Word) => {
-                return None
+                return None;
             }
             Some(Shape::Word) => below.any(|it| it == cell),
             Some(Shape::Year) => {

@@ -18,10 +18,10 @@ use std::collections::HashSet;
 use bytes::Bytes;
 use encoding_rs::Encoding;
 
-use super::input::{Outbox, Parser, BYTE_ORDER_MARK};
-use super::{source_name, Args, Input};
+use super::input::{BYTE_ORDER_MARK, Outbox, Parser};
+use super::{Args, Input, source_name};
 use crate::output::warn;
-use cells::{separator_of, Quoting, Row, Splitter, SEPARATORS};
+use cells::{Quoting, Row, SEPARATORS, Splitter, separator_of};
 use charset::Charset;
 use columns::Columns;
 use declared::Fields;

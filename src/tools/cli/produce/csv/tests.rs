@@ -425,10 +425,12 @@ fn a_number_in_a_column_of_dates_is_explained_or_refused() {
     let avro = r#"{"type":"record","name":"R","fields":[{"name":"day","type":{"type":"int","logicalType":"date"}}]}"#;
     let schema = Schema::parse(SchemaType::Avro, avro, &[]).unwrap();
     let read = |input| read(Options::default(), Some(&schema), input);
-    assert!(read(b"day\n46053\n2026-01-31")
-        .unwrap()
-        .1
-        .contains("2096-02-02"));
+    assert!(
+        read(b"day\n46053\n2026-01-31")
+            .unwrap()
+            .1
+            .contains("2096-02-02")
+    );
     assert!(read(b"day\n20260131").unwrap_err().contains("out of range"));
 }
 

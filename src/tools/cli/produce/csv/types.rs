@@ -110,7 +110,7 @@ impl Type {
                 return Ok(cell
                     .parse::<i64>()
                     .map_or(Value::from(cell), Value::from)
-                    .to_string())
+                    .to_string());
             }
             _ => {}
         }
@@ -123,7 +123,7 @@ impl Type {
             (Type::Float, "-inf" | "-infinity") => r#""-Infinity""#,
             // As an integer, 1.000 may well be a thousand.
             (Type::Integer, _) if mark == Mark::LikelyPoint => {
-                return self.json(cell, Mark::Unknown)
+                return self.json(cell, Mark::Unknown);
             }
             (Type::Integer, _) => return mark.number(&normalized(cell)).map(integer),
             _ => return mark.number(&normalized(cell)),

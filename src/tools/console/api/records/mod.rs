@@ -8,14 +8,14 @@ use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use tokio::time::{sleep, Instant};
+use tokio::time::{Instant, sleep};
 
 use super::values::Int64;
 use crate::call::Call;
 use crate::error::{ApiError, Result};
 use klamm_inspect::records::{Budget, JsonRecord, Order, Record};
 use reader::Reader;
-use shown::{Shown, ALONE, IN_LIST};
+use shown::{ALONE, IN_LIST, Shown};
 
 const SEARCH_BUDGET: Budget = Budget {
     bytes: 256 << 20,

@@ -9,8 +9,8 @@ use crate::error::{ApiError, Result};
 use klamm_client::{Admin, Isolation, StartAt};
 use klamm_inspect::commands::Command;
 use klamm_inspect::records::{
-    check_not_timestamp, held_by_transactions, offsets_at, position, readable_ranges, Budget,
-    Decoding, Filter, Formats, Notice, Order, Ranges, Record, Search, Unavailable,
+    Budget, Decoding, Filter, Formats, Notice, Order, Ranges, Record, Search, Unavailable,
+    check_not_timestamp, held_by_transactions, offsets_at, position, readable_ranges,
 };
 use klamm_model::{Offset, Operation, Resource};
 use klamm_serdes::{AvroJson, PlainFormat};

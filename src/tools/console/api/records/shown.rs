@@ -1,6 +1,6 @@
 //! Records as the page shows them. Their contents are text or base64, and never parsed as JSON on the way.
 
-use base64::prelude::{Engine, BASE64_STANDARD};
+use base64::prelude::{BASE64_STANDARD, Engine};
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::value::RawValue;

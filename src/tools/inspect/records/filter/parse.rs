@@ -2,7 +2,7 @@
 
 use std::str::FromStr;
 
-use super::predicate::{unquoted, Predicate};
+use super::predicate::{Predicate, unquoted};
 use super::{Condition, Field, Term};
 use crate::units::time;
 use klamm_serdes::RecordPart;
@@ -105,14 +105,21 @@ fn advice(field: &Field, operator: &str, operand: &str) -> Option<&'static str> 
     let mut later_words = operand.split([' ', ',', ';', '&', '|']).skip(1);
     Some(match field {
         _ if unquoted(operand) != operand => return None,
-        Field::Any if operand.contains(['=', '~', '<', '>']) || operand.split_once([' ', ':']).is_some_and(|it| self::field(it.0).is_some()) => {
+        Field::Any
+            if operand.contains(['=', '~', '<', '>'])
+                || operand
+                    .split_once([' ', ':'])
+                    .is_some_and(|it| self::field(it.0).is_some()) =>
+        {
             "a comparison is key, value, value.FIELD, header.NAME or timestamp, then =, ~, =~, < or >, and has no parentheses"
         }
         _ if connectives(operand).next().is_some() || later_words.any(|it| split(it).is_some()) => {
             "\"and\" and \"or\" join whole comparisons, as in key=a or key=b"
         }
         _ if operator == "=~" => return None,
-        _ if operand.starts_with(OPERATOR_SIGNS) => "the operators are =, !=, ~, !~, =~, !=~, <, <=, > and >=",
+        _ if operand.starts_with(OPERATOR_SIGNS) => {
+            "the operators are =, !=, ~, !~, =~, !=~, <, <=, > and >="
+        }
         _ if operand.contains(['*', '|']) || operand.starts_with(['%', '^']) => {
             "~ looks for a part, and =~ takes a regular expression, as in key=~^a.*"
         }

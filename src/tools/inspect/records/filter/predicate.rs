@@ -7,7 +7,7 @@ use memchr::memmem::Finder;
 use regex::bytes::{Regex, RegexBuilder};
 use regex_syntax::hir::literal::Extractor;
 
-use super::{json_parts, Outcome, Shown};
+use super::{Outcome, Shown, json_parts};
 
 /// The memory of a compiled regular expression.
 const REGEX_BYTES_MAX: usize = 1 << 20;
@@ -134,13 +134,13 @@ impl Predicate {
         }
         let accepts = match (&self.operator, keyword(&self.text)) {
             (Operator::Contains | Operator::Matches(_), _) => {
-                return self.on_bytes(json.as_bytes())
+                return self.on_bytes(json.as_bytes());
             }
             (Operator::Equals, word) if json == word.unwrap_or(&self.text) => {
-                return Outcome::Passes
+                return Outcome::Passes;
             }
             (Operator::Equals, Some(word)) if word == "null" || keyword(json).is_some() => {
-                return Outcome::Fails
+                return Outcome::Fails;
             }
             _ if json == "null" => return Outcome::Missing,
             (Operator::Equals, _) if self.is_quoted => return Outcome::OtherType,

@@ -3,7 +3,7 @@
 use klamm::protocol as api;
 
 use super::super::world::{
-    commit_request, CONSUMERS, DELETED_GROUP, GROUP, MISSING, OPEN, OTHER_GROUP, OTHER_ID,
+    CONSUMERS, DELETED_GROUP, GROUP, MISSING, OPEN, OTHER_GROUP, OTHER_ID, commit_request,
 };
 use super::*;
 

@@ -4,7 +4,7 @@ use klamm::model::Offset;
 use klamm::protocol as api;
 use klamm::record::ProducerStamp;
 use klamm_harness::batches;
-use klamm_harness::requests::{fetch_request, produce_request, ACKS_ALL};
+use klamm_harness::requests::{ACKS_ALL, fetch_request, produce_request};
 
 use super::super::world::{ALTERED, MISSING, OPEN};
 use super::*;

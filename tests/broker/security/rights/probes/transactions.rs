@@ -2,7 +2,7 @@
 
 use klamm::protocol as api;
 
-use super::super::world::{init_request, ENDED, MISSING, OPEN, OTHER_ID};
+use super::super::world::{ENDED, MISSING, OPEN, OTHER_ID, init_request};
 use super::*;
 
 /// The group that gets offsets in a transaction.

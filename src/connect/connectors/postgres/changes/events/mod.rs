@@ -6,7 +6,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use klamm_connect::{java, Data, Error, Header, Record, Result, Schema, Struct, Text, Type, Value};
+use klamm_connect::{Data, Error, Header, Record, Result, Schema, Struct, Text, Type, Value, java};
 
 use super::offset::{Lsn, Offset};
 use super::options::{OnFailure, Options};
@@ -130,7 +130,9 @@ impl Events {
         let table = Table::new(definition, self.options.clone(), self.schemas.clone())?;
         for column in &table.unknown_columns {
             if self.unknown_columns.insert(column.clone()) {
-                self.warnings.push(format!("{column} is left out, since its type is unknown; see include.unknown.datatypes"));
+                self.warnings.push(format!(
+                    "{column} is left out, since its type is unknown; see include.unknown.datatypes"
+                ));
             }
         }
         Ok(table)

@@ -4,17 +4,17 @@ use std::time::Duration;
 
 use klamm_connect::{Error, Result};
 
+use super::super::BATCH_BYTES;
 use super::super::catalog::{self, Listed};
 use super::super::events::Events;
 use super::super::offset::{Cursor, Lsn};
 use super::super::order::Order;
 use super::super::published::Published;
 use super::super::server::Server;
-use super::super::snapshot::{select, UNDEFINED};
-use super::super::BATCH_BYTES;
+use super::super::snapshot::{UNDEFINED, select};
 use super::backlog::Request;
 use super::chunk::Chunk;
-use crate::postgres::connection::{literal, Connection, Row};
+use crate::postgres::connection::{Connection, Row, literal};
 
 /// The stream waits while a chunk is read, so that doesn't wait long for a lock.
 const BEGIN: &str =
@@ -143,7 +143,9 @@ impl Reader {
         definition.columns.retain(|it| !it.is_generated);
         let mut keys = definition.identity.iter().chain(&definition.key);
         if definition.identity.is_empty() || keys.any(|it| definition.position(it).is_none()) {
-            return Err(Error::fatal("it needs a primary key or an index as its replica identity, without generated columns"));
+            return Err(Error::fatal(
+                "it needs a primary key or an index as its replica identity, without generated columns",
+            ));
         }
         let table = events.table(definition)?;
         let order = Order::choose(&table);

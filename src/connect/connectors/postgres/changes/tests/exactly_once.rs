@@ -215,10 +215,11 @@ async fn a_huge_transaction_continues_in_the_middle_of_one_position() {
         }
     }
     assert!(restarts_within_a_position > 0);
-    assert!(task
-        .summary()
-        .into_iter()
-        .eq((0..=5000).map(|id| format!("c {id}"))));
+    assert!(
+        task.summary()
+            .into_iter()
+            .eq((0..=5000).map(|id| format!("c {id}")))
+    );
 }
 
 #[tokio::test]

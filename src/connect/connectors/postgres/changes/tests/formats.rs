@@ -4,7 +4,7 @@ use bytes::Bytes;
 use serde_json::json;
 
 use super::super::offset::Lsn;
-use super::super::pgoutput::{decode, Cell, Change, Message, OldRow};
+use super::super::pgoutput::{Cell, Change, Message, OldRow, decode};
 use super::super::position::Position;
 use super::*;
 

@@ -2,13 +2,13 @@
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, Command, Stdio};
-use std::sync::mpsc::{self, Receiver};
 use std::sync::LazyLock;
+use std::sync::mpsc::{self, Receiver};
 
 use klamm_connect::Data;
 use klamm_converters::{Converter, Environment, Part};
 use regex::Regex;
-use serde_json::{json, Value as Json};
+use serde_json::{Value as Json, json};
 
 use super::*;
 use crate::postgres::server::repository_file;

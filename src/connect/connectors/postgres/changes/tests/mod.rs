@@ -17,8 +17,8 @@ use std::time::Duration;
 use klamm_connect::{Config, ErrorKind, Record, Reporter, Value};
 
 use super::*;
-use crate::postgres::connection::tests::{endpoint, sandbox};
 use crate::postgres::connection::Connection;
+use crate::postgres::connection::tests::{endpoint, sandbox};
 use crate::postgres::server::PostgreSql;
 
 const WAIT_MAX: Duration = Duration::from_secs(60);

@@ -16,9 +16,11 @@ async fn validation_names_what_is_missing_and_changes_nothing() {
          CREATE TABLE hidden (id int PRIMARY KEY); GRANT SELECT ON hidden TO reader; ALTER TABLE hidden ENABLE ROW LEVEL SECURITY",
     );
     let mut task = Task::new(&server, &[]);
-    assert!(problems(&task)
-        .await
-        .starts_with("publication.autocreate.mode: publishing public.log would make"));
+    assert!(
+        problems(&task)
+            .await
+            .starts_with("publication.autocreate.mode: publishing public.log would make")
+    );
     task.assert_fails("publishing public.log would make").await;
     task.set("skipped.operations", "u,d");
     assert_eq!(problems(&task).await, "");
@@ -38,15 +40,19 @@ async fn validation_names_what_is_missing_and_changes_nothing() {
         assert!(expected.split('|').any(|it| found.contains(it)), "{found}");
     }
     task.set("database.password", "wrong");
-    assert!(problems(&task)
-        .await
-        .starts_with("database.password: PostgreSQL: password authentication failed"));
+    assert!(
+        problems(&task)
+            .await
+            .starts_with("database.password: PostgreSQL: password authentication failed")
+    );
 
     server.sql("ALTER SYSTEM SET wal_level = replica");
     server.restart();
-    assert!(problems(&Task::new(&server, &[]))
-        .await
-        .contains("wal_level is replica"));
+    assert!(
+        problems(&Task::new(&server, &[]))
+            .await
+            .contains("wal_level is replica")
+    );
 
     for (key, value) in [
         ("slot.name", "Upper"),
@@ -55,9 +61,11 @@ async fn validation_names_what_is_missing_and_changes_nothing() {
         ("skipped.operations", "x"),
         ("message.key.columns", "id"),
     ] {
-        assert!(problems(&Task::new(&server, &[(key, value)]))
-            .await
-            .starts_with(key));
+        assert!(
+            problems(&Task::new(&server, &[(key, value)]))
+                .await
+                .starts_with(key)
+        );
     }
 }
 

@@ -1,8 +1,8 @@
 //! Arrays, `hstore` and pgvector's vectors.
 
-use klamm_connect::{java, Field, Schema, Text, Type, Value};
+use klamm_connect::{Field, Schema, Text, Type, Value, java};
 
-use super::{semantic, structure, Codec, DataType};
+use super::{Codec, DataType, semantic, structure};
 
 pub fn array(element: Codec, data_type: &DataType) -> Codec {
     let (has_required_elements, delimiter) =

@@ -17,7 +17,7 @@ const CLOCKS: [&str; 5] = [
 pub fn default(data_type: &DataType, codec: &Codec, expression: &str) -> Option<Value> {
     let computed = match data_type.name.as_str() {
         _ if data_type.is_domain || data_type.is_array || expression.starts_with("NULL::") => {
-            return None
+            return None;
         }
         _ if data_type.labels.is_some() => None,
         "bool" => Some("false"),

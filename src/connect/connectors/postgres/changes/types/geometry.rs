@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use klamm_connect::{Field, Schema, Struct, Type, Value};
 
-use super::{semantic, structure, Codec};
+use super::{Codec, semantic, structure};
 
 const LITTLE_ENDIAN: u8 = 1;
 const POINT: u32 = 1;

@@ -7,8 +7,8 @@ mod numeric;
 mod placeholder;
 mod temporal;
 
-use base64::engine::general_purpose::{STANDARD, URL_SAFE};
 use base64::Engine;
+use base64::engine::general_purpose::{STANDARD, URL_SAFE};
 use bytes::Bytes;
 use klamm_connect::{ConfigError, Schema, Settings, Struct, Text, Type, Value};
 

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use klamm_connect::{Decimal, Field, Schema, Text, Type, Value};
 
-use super::{number, semantic, structure, Codec};
+use super::{Codec, number, semantic, structure};
 
 /// What a type's modifier adds to its precision and scale.
 const MODIFIER_BIAS: i32 = 4;

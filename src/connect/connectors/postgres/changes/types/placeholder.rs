@@ -1,7 +1,7 @@
 //! What stands for a large value that an update didn't change, since the log doesn't have it.
 
 use bytes::Bytes;
-use klamm_connect::{logical, Decimal, Schema, Struct, Type, Value};
+use klamm_connect::{Decimal, Schema, Struct, Type, Value, logical};
 
 use super::{Codec, Modes};
 use crate::postgres::markers::placeholder_uuid;

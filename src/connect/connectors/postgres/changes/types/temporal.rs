@@ -2,7 +2,7 @@
 
 use klamm_connect::{Schema, Type, Value};
 
-use super::{semantic, Codec};
+use super::{Codec, semantic};
 use crate::postgres::markers::{INFINITE_DAYS, INFINITE_MILLIS};
 
 const MICROS_PER_SECOND: i64 = 1_000_000;

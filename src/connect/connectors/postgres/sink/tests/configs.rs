@@ -73,9 +73,11 @@ async fn a_wrong_password_is_refused_but_not_a_server_that_is_down() {
     let sandbox = Arc::<Reports>::default().context().sandbox;
     let wrong = settings(server.port(), "connection.password=wrong");
     let errors = PostgresSink::validate(&wrong, &sandbox).await;
-    assert!(errors
-        .iter()
-        .any(|it| it.to_string().starts_with("connection.password: ")));
+    assert!(
+        errors
+            .iter()
+            .any(|it| it.to_string().starts_with("connection.password: "))
+    );
     server.kill();
     assert!(PostgresSink::validate(&wrong, &sandbox).await.is_empty());
 }

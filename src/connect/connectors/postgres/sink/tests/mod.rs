@@ -13,7 +13,7 @@ use klamm_connect::{Data, Schema, Type, Value};
 
 use super::*;
 use crate::postgres::server::PostgreSql;
-use crate::sink_fixtures::{config, context, partition, record_at, row, Reports};
+use crate::sink_fixtures::{Reports, config, context, partition, record_at, row};
 
 const UPSERT: &str = "insert.mode=upsert pk.mode=record_key pk.fields=id delete.enabled=true";
 

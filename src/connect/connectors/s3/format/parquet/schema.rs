@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use klamm_connect::{logical, Decimal, Error, Result, Schema, Type, Value};
+use klamm_connect::{Decimal, Error, Result, Schema, Type, Value, logical};
 use klamm_value::{Logical, Unit};
 use parquet::basic::{LogicalType, Repetition, TimeUnit, Type as Physical};
 use parquet::schema::types::{Type as ParquetType, TypePtr};

@@ -6,8 +6,8 @@ use klamm_model::Operation;
 use klamm_record::RecordView;
 
 use super::Session;
-use crate::task::errors::{Fault, Retries};
 use crate::task::Attempt;
+use crate::task::errors::{Fault, Retries};
 
 impl Session<'_> {
     /// Hands the records of a poll to the sink. It stops early if the task does.

@@ -12,11 +12,11 @@ use klamm_client::{Consumer, GroupOffsets};
 use klamm_connect::{Positions, Record, Result};
 use klamm_model::Offset;
 
+use super::Pipeline;
 use super::member::{self, Change};
 use super::subscription::Subscription;
-use super::Pipeline;
 use crate::config::SinkConfig;
-use crate::task::{client_error, Attempt};
+use crate::task::{Attempt, client_error};
 
 /// The least time between two commits, unless the sink has a deadline.
 const COMMIT_INTERVAL: Duration = Duration::from_secs(1);

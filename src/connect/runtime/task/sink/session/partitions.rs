@@ -57,7 +57,9 @@ impl Session<'_> {
                     let TopicPartition {
                         topic, partition, ..
                     } = partition;
-                    return Err(Error::fatal(format!("partition {topic}-{partition} has no offset, and auto.offset.reset is none")));
+                    return Err(Error::fatal(format!(
+                        "partition {topic}-{partition} has no offset, and auto.offset.reset is none"
+                    )));
                 }
             };
             self.seek(partition, start).await?;
@@ -138,7 +140,10 @@ impl Session<'_> {
             .await;
         let first = first.map_err(client_error)?;
         let problem = match offset < first {
-            true => format!("offsets {offset} to {} of partition {topic}-{number} were deleted before the connector read them", first.0 - 1),
+            true => format!(
+                "offsets {offset} to {} of partition {topic}-{number} were deleted before the connector read them",
+                first.0 - 1
+            ),
             false => format!("offset {offset} is beyond the end of partition {topic}-{number}"),
         };
         let (start, place) = match self.config.start {

@@ -9,7 +9,7 @@ use super::super::*;
 use crate::coordinator::{Core, Effect, EffectOf, Record};
 use crate::group::consumer::tests::shard;
 use crate::group::{
-    Answer, ConsumerHeartbeatRequest, GroupRecord, GroupShard, Partitions, Request, JOIN_EPOCH,
+    Answer, ConsumerHeartbeatRequest, GroupRecord, GroupShard, JOIN_EPOCH, Partitions, Request,
 };
 use crate::metadata::{MetadataCommand, MetadataImage};
 use klamm_model::{BrokerId, ErrorCode, Now, TopicId};
