@@ -138,7 +138,8 @@ impl Config {
                 listener.authentication.is_some() || bind.is_loopback(),
                 &format!("listeners.{name}.authentication"),
                 format!(
-                    "must be set, since bind is {bind}: run \"klamm security init\", or set it to \"none\" to admit anyone who can reach the port"
+                    "must be set, since bind is {bind}: run \"klamm security init\", \
+                     or set it to \"none\" to admit anyone who can reach the port"
                 ),
             )
         })

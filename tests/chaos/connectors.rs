@@ -158,8 +158,10 @@ impl Tables {
     fn start(connect: &Connect) -> Tables {
         let server = PostgreSql::start();
         server.sql(&format!(
-            "CREATE TABLE original (id bigserial PRIMARY KEY, note text); CREATE TABLE copy (id bigint, note text);
-             INSERT INTO original (note) SELECT md5(n::text) FROM generate_series(1, {SNAPSHOT_ROWS}) n"
+            "CREATE TABLE original (id bigserial PRIMARY KEY, note text);
+             CREATE TABLE copy (id bigint, note text);
+             INSERT INTO original (note)
+                 SELECT md5(n::text) FROM generate_series(1, {SNAPSHOT_ROWS}) n"
         ));
         let source = json!({
             "connector.class": "io.debezium.connector.postgresql.PostgresConnector", "plugin.name": "pgoutput",

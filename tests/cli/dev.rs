@@ -107,7 +107,8 @@ fn a_command_gets_the_addresses_and_stdin_and_its_exit_code_is_returned() {
 fn the_settings_and_the_login_of_a_real_cluster_are_not_used() {
     let sandbox = Sandbox::new();
     let output = sandbox.run(
-        r#"export KLAMM__NODE__DATA_DIR="$TMPDIR/data" KLAMM__REMOTE__URL="$TMPDIR/bucket" KLAMM_CLIENT_PROFILE=/none KLAMM_TOKEN=x
+        r#"export KLAMM__NODE__DATA_DIR="$TMPDIR/data" KLAMM__REMOTE__URL="$TMPDIR/bucket"
+           export KLAMM_CLIENT_PROFILE=/none KLAMM_TOKEN=x
            "$KLAMM" dev -- "$KLAMM" topic create t"#,
     );
     assert!(output.status.success(), "{}", stderr(&output));
@@ -145,7 +146,9 @@ fn a_terminated_command_still_has_its_broker_while_it_shuts_down() {
 fn ctrl_c_reaches_a_command_that_has_left_the_process_group() {
     let sandbox = Sandbox::new();
     let (mut terminal, _) = sandbox.start(
-        r#"exec script --quiet --return /dev/null --command 'exec env --default-signal "$KLAMM" dev -- setsid sh -c "echo started; exec sleep 60"'"#,
+        r#"exec script --quiet --return /dev/null \
+           --command 'exec env --default-signal "$KLAMM" dev -- \
+                      setsid sh -c "echo started; exec sleep 60"'"#,
     );
     terminal.stdin.as_mut().unwrap().write_all(b"\x03").unwrap();
     assert_eq!(terminal.wait().unwrap().code(), Some(130));
@@ -162,7 +165,8 @@ fn a_scripts_background_cluster_outlasts_ctrl_c_for_its_teardown() {
         while sleep 0.05; do :; done"#;
     fs::write(sandbox.0.path().join("script"), script).unwrap();
     let (mut terminal, _) = sandbox.start(
-        r#"exec script --quiet --return /dev/null --command 'exec env --default-signal sh "$TMPDIR/script"'"#,
+        r#"exec script --quiet --return /dev/null \
+           --command 'exec env --default-signal sh "$TMPDIR/script"'"#,
     );
     terminal.stdin.as_mut().unwrap().write_all(b"\x03").unwrap();
     eventually("the script ends", || terminal.try_wait().unwrap().is_some());
@@ -187,7 +191,8 @@ fn the_exit_code_is_returned_whatever_the_parent_did_with_sigchld() {
 fn sigint_from_a_process_is_forwarded_in_a_terminal_too() {
     let sandbox = Sandbox::new();
     let output = sandbox.run(
-        r#"script --quiet --return /dev/null --command 'exec "$KLAMM" dev -- sh -c "kill -INT \$PPID; exec sleep 20"'"#,
+        r#"script --quiet --return /dev/null \
+           --command 'exec "$KLAMM" dev -- sh -c "kill -INT \$PPID; exec sleep 20"'"#,
     );
     assert_eq!(output.status.code(), Some(130));
 }

@@ -245,7 +245,8 @@ fn a_signal_in_a_topic_acts_once() {
 fn null_stays_null_by_default_and_its_replacement_gets_a_warning() {
     let server = PostgreSql::start();
     server.sql(
-        "CREATE TABLE items (id int PRIMARY KEY, n int DEFAULT 5, m int NOT NULL DEFAULT 6); CREATE TABLE db_public_items (LIKE items INCLUDING ALL);
+        "CREATE TABLE items (id int PRIMARY KEY, n int DEFAULT 5, m int NOT NULL DEFAULT 6);
+         CREATE TABLE db_public_items (LIKE items INCLUDING ALL);
          INSERT INTO items VALUES (1, NULL, 0), (2, 0, 0)",
     );
     let node = Node::start_with(&[("KLAMM__TRANSACTIONS__STATE_LOG_NUM_PARTITIONS", "1")]);

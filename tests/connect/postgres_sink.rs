@@ -135,7 +135,8 @@ fn a_follower_keeps_each_type_and_the_large_values_that_an_update_leaves_out() {
     database.sql(&format!(
         "CREATE EXTENSION hstore; CREATE TYPE mood AS ENUM ('glad');
          CREATE TABLE orders (id int PRIMARY KEY, version int, {columns});
-         SELECT format('ALTER TABLE orders ALTER %I SET STORAGE EXTERNAL', attname) FROM pg_attribute
+         SELECT format('ALTER TABLE orders ALTER %I SET STORAGE EXTERNAL', attname)
+             FROM pg_attribute
              WHERE attrelid = 'orders'::regclass AND attlen < 0 \\gexec
          CREATE TABLE copy (LIKE orders INCLUDING INDEXES);
          INSERT INTO orders VALUES (1, 1, {values})"

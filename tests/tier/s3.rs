@@ -96,14 +96,19 @@ fn answer(head: &str) -> Option<String> {
         "/latest/api/token" => Some("session".into()),
         "/security-credentials/" if has_session => Some("broker".into()),
         "/security-credentials/broker" if has_session => {
-            Some(json!({"AccessKeyId": id, "SecretAccessKey": secret, "Token": "", "Expiration": expiry}).to_string())
+            let credentials = json!({
+                "AccessKeyId": id, "SecretAccessKey": secret, "Token": "", "Expiration": expiry,
+            });
+            Some(credentials.to_string())
         }
-        _ if path.contains("WebIdentityToken=valid-token") && path.contains("role%2Fbroker") => Some(format!(
-            "<AssumeRoleWithWebIdentityResponse><AssumeRoleWithWebIdentityResult><Credentials>\
+        _ if path.contains("WebIdentityToken=valid-token") && path.contains("role%2Fbroker") => {
+            Some(format!(
+                "<AssumeRoleWithWebIdentityResponse><AssumeRoleWithWebIdentityResult><Credentials>\
              <AccessKeyId>{id}</AccessKeyId><SecretAccessKey>{secret}</SecretAccessKey>\
              <SessionToken></SessionToken><Expiration>{expiry}</Expiration>\
              </Credentials></AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>"
-        )),
+            ))
+        }
         _ => None,
     }
 }

@@ -189,8 +189,9 @@ impl Examination {
         self.integrity.resources.findings.update(self.id, |damage| {
             if !std::mem::replace(&mut damage.is_reported, true) {
                 log::error!(
-                    "partition {name}: can't rebuild the corrupt log from another replica yet, so it is kept as it is: {}. \
-                     Start the brokers of its other replicas, or unregister those that are gone for good",
+                    "partition {name}: can't rebuild the corrupt log from another replica yet, \
+                     so it is kept as it is: {}. Start the brokers of its other replicas, \
+                     or unregister those that are gone for good",
                     damage.text
                 );
             }

@@ -388,8 +388,11 @@ impl Restoration<'_> {
                     .is_some_and(|ms| Timestamp::now() - time > ms)
             })
         {
-            warnings.push(format!("{name} has records beyond its retention.ms, which will be deleted: to keep them, delete it and run \
-                 `klamm topic restore {} --cluster {} --keep-expired`", original.id, self.backup.cluster));
+            warnings.push(format!(
+                "{name} has records beyond its retention.ms, which will be deleted: to keep \
+                 them, delete it and run `klamm topic restore {} --cluster {} --keep-expired`",
+                original.id, self.backup.cluster
+            ));
         }
         if self.cut_of(original).is_some() && config.cleanup_policy.compacts() {
             warnings.push(format!(

@@ -10,8 +10,8 @@ use prometheus::{Histogram, HistogramVec, register_histogram_vec};
 static SECONDS: LazyLock<Option<HistogramVec>> = LazyLock::new(|| {
     register_histogram_vec!(
         "klamm_request_seconds",
-        "Time from a request's arrival to its answer, which includes waiting for records (Fetch) and for members \
-         (JoinGroup)",
+        "Time from a request's arrival to its answer, \
+         which includes waiting for records (Fetch) and for members (JoinGroup)",
         &["api"],
         BUCKETS.to_vec()
     )

@@ -78,7 +78,8 @@ fn select(
         }
         match compared > limits.acl_comparisons_max {
             true => Err(invalid(format!(
-                "The filters need more than {} comparisons with ACLs. Send fewer filters, or name their resources.",
+                "The filters need more than {} comparisons with ACLs. Send fewer filters, \
+                 or name their resources.",
                 limits.acl_comparisons_max
             ))),
             false => Ok(acls),

@@ -65,6 +65,7 @@ mod tests {
     }
 
     #[test]
+    #[rustfmt::skip]
     fn each_compatible_change_of_avro_is_resolved() {
         check(avro, "{'name':'a','type':'int'} | {'a':1} | {'name':'b','aliases':['a'],'type':'long'} | {'b':1}
             {'name':'b','aliases':['a'],'type':'int'} | {'b':1} | {'name':'a','type':'int','default':0} | {'a':1}
@@ -98,6 +99,7 @@ mod tests {
     }
 
     #[test]
+    #[rustfmt::skip]
     fn each_compatible_change_of_protobuf_is_resolved() {
         check(protobuf, "int32 a = 1; | {'a':1} | int32 b = 1; reserved 'a'; | {'b':1}
             int32 b = 1; reserved 'a', 'c'; reserved 2; | {'b':1} | int32 a = 1; int32 c = 2; | {'a':1,'c':0}

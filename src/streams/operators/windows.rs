@@ -128,7 +128,8 @@ impl<K: Data, V: Clone + 'static> Stream<K, V> {
         let Windows { size, advance, .. } = windows;
         if !(1..=size).contains(&advance) || size / advance > WINDOWS_PER_RECORD_MAX {
             self.topology.refuse(format!(
-                "windows of {size} ms can't advance by {advance} ms: both must be positive, and a record must be in 1 to {WINDOWS_PER_RECORD_MAX} windows"
+                "windows of {size} ms can't advance by {advance} ms: both must be positive, \
+                 and a record must be in 1 to {WINDOWS_PER_RECORD_MAX} windows"
             ));
         }
         WindowedStream {

@@ -33,24 +33,31 @@ pub(crate) fn of_certificate(error: &CertificateError) -> String {
     let is = |name: &str| matches!(error, CertificateError::Other(other) if format!("{other:?}").contains(name));
     match error {
         CertificateError::UnknownIssuer | CertificateError::BadSignature => {
-            "it isn't signed by a trusted CA; check the CA file and the port. A CA needs basicConstraints=CA:TRUE, and a self-signed certificate must be in that file itself"
+            "it isn't signed by a trusted CA; check the CA file and the port. A CA needs \
+             basicConstraints=CA:TRUE, and a self-signed certificate must be in that file itself"
                 .into()
         }
         CertificateError::UnsupportedSignatureAlgorithmContext { .. } => {
-            "its signature uses an unsupported algorithm, such as SHA-1 or MD5; sign it again with SHA-256".into()
+            "its signature uses an unsupported algorithm, such as SHA-1 or MD5; \
+             sign it again with SHA-256"
+                .into()
         }
         CertificateError::InvalidPurpose => {
-            "its extendedKeyUsage doesn't allow this use; a client needs clientAuth, and a server needs serverAuth".into()
+            "its extendedKeyUsage doesn't allow this use; a client needs clientAuth, \
+             and a server needs serverAuth"
+                .into()
         }
-        CertificateError::Other(OtherError(reason)) if reason.is::<TlsError>() => reason.to_string(),
+        CertificateError::Other(OtherError(reason)) if reason.is::<TlsError>() => {
+            reason.to_string()
+        }
         _ if is("CaUsedAsEndEntity") => {
-            "it is a CA certificate, or self-signed with basicConstraints=CA:TRUE, and isn't in the CA file; add it \
-             there, or reissue it with CA:FALSE"
+            "it is a CA certificate, or self-signed with basicConstraints=CA:TRUE, \
+             and isn't in the CA file; add it there, or reissue it with CA:FALSE"
                 .into()
         }
         _ if is("UnsupportedCertVersion") => {
-            "it isn't X.509 version 3; sign it again with an extension: subjectAltName for a server, or \
-             basicConstraints=CA:TRUE for an intermediate CA"
+            "it isn't X.509 version 3; sign it again with an extension: \
+             subjectAltName for a server, or basicConstraints=CA:TRUE for an intermediate CA"
                 .into()
         }
         error => error.to_string(),

@@ -132,7 +132,8 @@ impl TlsFile {
             return match store.keys().len() {
                 0 | 1 => store.keys().next().ok_or_else(|| self.lacks("private key")),
                 count => Err(self.error(format!(
-                    "it has {count} keys: copy one to a file of its own with \"keytool -importkeystore -srcalias NAME\""
+                    "it has {count} keys: copy one to a file of its own with \"keytool \
+                     -importkeystore -srcalias NAME\""
                 ))),
             };
         }

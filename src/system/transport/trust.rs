@@ -82,7 +82,8 @@ impl ClientCertVerifier for TrustedClients {
         } else if may_sign(certificate) {
             self.warned.call_once(|| {
                 log::warn!(
-                    "a client presented a certificate that is a CA in tls.ca_file, so its owner can impersonate any user: reissue it with basicConstraints=CA:FALSE"
+                    "a client presented a certificate that is a CA in tls.ca_file, so its owner \
+                     can impersonate any user: reissue it with basicConstraints=CA:FALSE"
                 );
             });
         }

@@ -124,15 +124,17 @@ impl Profile {
         } else if let Some(token) = &self.token {
             security = security.with_credentials(Credentials::token(token));
         } else if let Some((user, password)) = self.username.as_ref().zip(self.password.as_ref()) {
-            security =
-                security.with_credentials(match self.mechanism()? {
-                    Mechanism::Scram(mechanism) => Credentials::scram(mechanism, user, password),
-                    _ if self.tls || self.plain_without_tls => Credentials::plain(user, password),
-                    _ => return Err(CliError::Usage(
-                        "PLAIN sends the password in cleartext, so it needs TLS, or --plain-without-tls"
+            security = security.with_credentials(match self.mechanism()? {
+                Mechanism::Scram(mechanism) => Credentials::scram(mechanism, user, password),
+                _ if self.tls || self.plain_without_tls => Credentials::plain(user, password),
+                _ => {
+                    return Err(CliError::Usage(
+                        "PLAIN sends the password in cleartext, so it needs TLS, \
+                         or --plain-without-tls"
                             .into(),
-                    )),
-                });
+                    ));
+                }
+            });
         }
         Ok(security)
     }

@@ -89,10 +89,13 @@ fn note_denials(copied: &BTreeSet<Acl>, report: &mut Report) {
         let denies_writing = acl.permission == Permission::Deny && concerns_writing(acl);
         if denies_writing && topic_of(acl).is_none_or(is_selected) {
             let (principal, resource) = (acl.principal.as_str(), resource(acl));
-            report.note("ACLs", format_args!(
-                "{principal} is denied writing {resource} at the target too. \
-                 If that was only to stop producers at the source, delete the ACL after the cut-over"
-            ));
+            report.note(
+                "ACLs",
+                format_args!(
+                    "{principal} is denied writing {resource} at the target too. If that was \
+                     only to stop producers at the source, delete the ACL after the cut-over"
+                ),
+            );
         }
     }
 }

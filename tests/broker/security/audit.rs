@@ -145,7 +145,7 @@ fn logins_denials_and_first_accesses_are_recorded_and_survive_a_stop() {
     let broker = setup.start();
     let events = Events::until(broker.address, json!({ "event": "stop" }));
     let denied = json!({ "operation": "read", "resource_name": AUDIT_TOPIC });
-    events.assert_once(json!([
+    let expected = json!([
         { "event": "login", "node": 1, "principal": "User:alice", "address": "127.0.0.1",
           "details": { "listener": "native", "method": "SCRAM-SHA-256" } },
         { "event": "login_failed", "principal": null, "address": "127.0.0.1" },
@@ -153,7 +153,8 @@ fn logins_denials_and_first_accesses_are_recorded_and_survive_a_stop() {
         { "event": "denied", "count": 49, "details": denied },
         { "event": "write" },
         { "event": "read", "principal": "User:ANONYMOUS", "details": { "topic": "orders" } },
-    ]));
+    ]);
+    events.assert_once(expected);
     assert!(!events.text().contains("s3cret") && !events.text().contains("Klamm:node"));
 
     let address = broker.address.to_string();
@@ -206,7 +207,7 @@ async fn changes_of_topics_and_groups_are_recorded_with_the_state_before() {
     wire.delete_topic("t");
 
     let events = Events::until(broker.address, json!({ "event": "delete_topic" }));
-    events.assert_once(json!([
+    let expected = json!([
         { "event": "create_topic", "principal": "User:ANONYMOUS", "api": "CreateTopics", "outcome": "ok",
           "details": { "topic": "t", "partitions": 1, "configs": { "retention.ms": "90000" } } },
         { "event": "create_topic", "outcome": "TOPIC_ALREADY_EXISTS" },
@@ -222,7 +223,8 @@ async fn changes_of_topics_and_groups_are_recorded_with_the_state_before() {
           "before": { "offsets": { "t-0": null, "t-1": 0 } } },
         { "event": "delete_group", "outcome": "ok", "before": { "offsets": { "t-0": 3, "t-1": null } } },
         { "event": "delete_topic", "before": { "partitions": 2, "configs": { "retention.ms": "80000" } } },
-    ]));
+    ]);
+    events.assert_once(expected);
     let (_, metrics) = get(http_address(&broker), "/metrics");
     assert!(metrics.contains("\nklamm_audit_lost_events_total 0\n"));
 }
@@ -244,11 +246,12 @@ async fn changes_of_settings_and_log_levels_are_recorded() {
         admin.alter_configs_of(&scope, &[change]).await.unwrap();
     }
     let events = Events::until(broker.address, json!({ "event": "alter_log_levels" }));
-    events.assert_once(json!([
+    let expected = json!([
         { "event": "alter_broker_configs", "details": { "set": { "message.max.bytes": "1" } } },
         { "event": "alter_group_configs", "details": { "group": "g", "set": { "consumer.session.timeout.ms": "9000" } } },
         { "event": "alter_log_levels", "details": { "set": { "root": "OFF" } }, "before": { "root": "INFO" } },
-    ]));
+    ]);
+    events.assert_once(expected);
 }
 
 #[tokio::test]
@@ -292,7 +295,7 @@ async fn changes_of_rights_tokens_and_schemas_are_recorded_without_secrets() {
     request(http, "DELETE", "/subjects/s", "").unwrap();
 
     let events = Events::until(broker.address, json!({ "event": "delete_subject" }));
-    events.assert_once(json!([
+    let expected = json!([
         { "event": "set_password", "details": { "user": "alice" }, "before": { "exists": false } },
         { "event": "create_acl", "details": { "principal": "User:alice", "resource_name": "b" } },
         { "event": "delete_acl", "before": { "resource_name": "a", "operation": "read" } },
@@ -307,7 +310,8 @@ async fn changes_of_rights_tokens_and_schemas_are_recorded_without_secrets() {
         { "event": "set_schema_config", "details": { "set": { "compatibility": "FULL" } },
           "before": { "compatibilityLevel": "NONE" } },
         { "event": "delete_subject", "outcome": "ok", "before": { "versions": [1] } },
-    ]));
+    ]);
+    events.assert_once(expected);
     assert!(!events.text().contains(&token.secret) && !events.text().contains(PASSWORD));
 }
 

@@ -70,7 +70,8 @@ fn a_dead_letter_has_the_bytes_of_its_record_and_the_headers_of_kafka_connect() 
     );
     assert!(context("exception.stacktrace").contains(context("exception.message")));
     site.brokers.wait_for_log(
-        "the record at offset 1 of partition t-0 has a value that can't be converted with value.converter=JsonConverter: ",
+        "the record at offset 1 of partition t-0 has a value that can't be converted with \
+         value.converter=JsonConverter: ",
     );
     eventually("the metrics count the record", || {
         let (_, metrics) = http::get(site.brokers.http, "/metrics");

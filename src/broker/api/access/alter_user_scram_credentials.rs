@@ -24,7 +24,8 @@ pub async fn answer(cluster: &Cluster, request: Request, session: &Session) -> R
     )
     .await;
     let results = users.into_iter().zip(decided).map(|(user, decided)| {
-        with_error!(decided.err(), AlterUserScramCredentialsResult, user: user.to_owned())
+        let (refusal, user) = (decided.err(), user.to_owned());
+        with_error!(refusal, AlterUserScramCredentialsResult, user: user)
     });
     Response {
         results: results.collect(),

@@ -44,7 +44,8 @@ pub async fn answer(cluster: &Cluster, request: Request, session: &Session) -> R
         .into_iter()
         .zip(decided)
         .map(|(requested, decided)| {
-            let result = with_error!(decided.err(), ReassignablePartitionResponse, partition_index: requested.name.partition);
+            let mut result = with_error!(decided.err(), ReassignablePartitionResponse);
+            result.partition_index = requested.name.partition;
             (requested.name, result)
         });
     let topics = by_topic(results).into_iter();

@@ -159,7 +159,9 @@ impl Login {
         };
         let is_greeting = || is_sasl() || api() == Some(ApiKey::ApiVersions);
         let reason = match self.stage {
-            Stage::Unauthenticated { requests } if requests < UNAUTHENTICATED_REQUESTS_MAX && is_greeting() => {
+            Stage::Unauthenticated { requests }
+                if requests < UNAUTHENTICATED_REQUESTS_MAX && is_greeting() =>
+            {
                 let requests = requests + 1;
                 self.stage = Stage::Unauthenticated { requests };
                 return Ok(());
@@ -172,7 +174,9 @@ impl Login {
             Stage::LoggedIn {
                 ends: Some(end), ..
             } if now > end && !is_sasl() => {
-                "the client didn't log in again within security.session_lifetime_ms, or its token's lifetime".into()
+                "the client didn't log in again within security.session_lifetime_ms, \
+                 or its token's lifetime"
+                    .into()
             }
             _ => return Ok(()),
         };

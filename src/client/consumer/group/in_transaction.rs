@@ -56,7 +56,8 @@ impl Group {
                 address: format!("group {}", self.config.group_id),
                 api: "TxnOffsetCommit",
                 code: ErrorCode::RebalanceInProgress,
-                message: "a partition has moved to another member since its records were polled; rewind the consumer before the next transaction"
+                message: "a partition has moved to another member since its records were polled; \
+                         rewind the consumer before the next transaction"
                     .into(),
             });
         }

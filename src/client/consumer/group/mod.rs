@@ -231,7 +231,10 @@ fn assigned_offsets(state: &State, offsets: &GroupOffsets) -> Result<Offsets, Cl
     let checked = offsets.iter().map(|((topic, partition), offset)| {
         let key = (topic.as_str().into(), *partition);
         if !state.is_assigned(&key) || *offset < Offset::ZERO {
-            let message = format!("can't commit offset {offset} of partition {topic}-{partition}: it is negative, or the partition is not assigned to this consumer");
+            let message = format!(
+                "can't commit offset {offset} of partition {topic}-{partition}: it is negative, \
+                 or the partition is not assigned to this consumer"
+            );
             return Err(ClientError::Invalid(message));
         }
         Ok((key, *offset))

@@ -45,8 +45,10 @@ pub const LINE_TIMEOUT: Key = Key::integer(
     "line.timeout.ms",
     -1,
     i32::MAX as i64,
-    "How long a file must stay unchanged until its last line is sent without a line break. -1 waits until the file is rotated.",
-).default("5000");
+    "How long a file must stay unchanged until its last line is sent without a line break. \
+         -1 waits until the file is rotated.",
+)
+.default("5000");
 pub const UNREADABLE_FILES: Key = Key::choice(
     "unreadable.files",
     &["fail", "warn"],

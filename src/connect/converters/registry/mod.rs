@@ -217,7 +217,10 @@ impl RegistryConverter {
         // Shortens the headers' lifetime to that of the bytes.
         let headers = headers.map(|(name, value)| (name as &[u8], value as Option<&[u8]>));
         let framed = self.part.unframe(&bytes, headers).ok_or_else(|| {
-            Error::data("unknown magic byte: the record doesn't begin with a schema's id, so it needs another converter")
+            Error::data(
+                "unknown magic byte: the record doesn't begin with a schema's id, \
+                 so it needs another converter",
+            )
         })?;
         let data = match framed.data() {
             Cow::Borrowed(rest) => bytes.slice_ref(rest),

@@ -22,6 +22,7 @@ const fn client_override(name: &'static str) -> Key {
     .only_default()
 }
 
+#[rustfmt::skip]
 pub static COMMON: Plugin = Plugin::new(
     "Kafka Connect",
     &[

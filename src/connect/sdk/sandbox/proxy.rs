@@ -29,7 +29,10 @@ impl Proxy {
         });
         let parts = url.as_ref().and_then(|url| url.host().zip(url.port_u16()));
         let (host, port) = parts.ok_or_else(|| {
-            Error::fatal("a proxy needs a host and a port, without a user; it is reached by http://, also for https:// URLs")
+            Error::fatal(
+                "a proxy needs a host and a port, without a user; it is reached by http://, \
+                 also for https:// URLs",
+            )
         })?;
         let authorization = user.map(|user| {
             let login = BASE64_STANDARD.encode(format!("{user}:{password}"));

@@ -111,10 +111,12 @@ impl Worker {
             sleep(STOP_TIMEOUT).await;
         };
         block_on(async {
+            let reason =
+                "the cluster doesn't answer, so the instance has stopped without a last commit";
             let outcome = tokio::select! {
                 biased;
                 outcome = self.supervise() => outcome,
-                () = overdue => Err(Error::Unavailable("the cluster doesn't answer, so the instance has stopped without a last commit".into())),
+                () = overdue => Err(Error::Unavailable(reason.into())),
             };
             if let Err(error) = &outcome {
                 log::error!(
@@ -129,7 +131,8 @@ impl Worker {
             })
             .await;
             outcome
-        }).unwrap_or(Err(Error::Stopped))
+        })
+        .unwrap_or(Err(Error::Stopped))
     }
 
     async fn supervise(&mut self) -> Result {

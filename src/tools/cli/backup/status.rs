@@ -147,9 +147,18 @@ fn verdict(
             .map(|it| format!(", from the last {}", age(it))),
     );
     match (backs_up, metadata_saved_at, total.backlog_offsets) {
-        (false, ..) => "Backups are off, so the cluster can't be restored from its bucket: set remote.backup_key_file.".into(),
-        (_, None, _) => "A disaster now could lose everything, since the current metadata aren't backed up.".into(),
+        (false, ..) => String::from(
+            "Backups are off, so the cluster can't be restored from its bucket: \
+             set remote.backup_key_file.",
+        ),
+        (_, None, _) => String::from(
+            "A disaster now could lose everything, since the current metadata aren't backed up.",
+        ),
         (.., 0) => format!("A disaster now would lose no records{caveat}."),
-        (.., offsets) => format!("A disaster now would lose up to {} (about {}){period}{caveat}.", counted(offsets, "record"), size(total.backlog_bytes)),
+        (.., offsets) => format!(
+            "A disaster now would lose up to {} (about {}){period}{caveat}.",
+            counted(offsets, "record"),
+            size(total.backlog_bytes)
+        ),
     }
 }

@@ -136,7 +136,9 @@ async fn take_position(
         let has_offsets = !client.offsets(name).await?.offsets.is_empty();
         return has_offsets.then_some(()).ok_or_else(|| {
             CliError::failed(format!(
-                "the consumer group of connector {name} has no offsets in this cluster; copy it with `klamm mirror`, or start from the beginning with `klamm connect apply`"
+                "the consumer group of connector {name} has no offsets in this cluster; \
+                 copy it with `klamm mirror`, or start from the beginning with `klamm \
+                 connect apply`"
             ))
         });
     };
@@ -147,7 +149,8 @@ async fn take_position(
             here.len() == wanted.offsets.len() && here.iter().all(|it| wanted.offsets.contains(it));
         return is_same.then_some(()).ok_or_else(|| {
             CliError::failed(format!(
-                "the consumer group of connector {name} has other offsets in this cluster; copy its topics and its group with `klamm mirror` first"
+                "the consumer group of connector {name} has other offsets in this cluster; \
+                 copy its topics and its group with `klamm mirror` first"
             ))
         });
     }

@@ -110,7 +110,9 @@ impl Source {
             .is_some_and(|it| it.eq_ignore_ascii_case("PLAIN"));
         if is_plain && !has_tls && !profile.plain_without_tls {
             return Err(CliError::Usage(
-                "PLAIN sends the password in cleartext, so it needs --source-tls, or --plain-without-tls".into(),
+                "PLAIN sends the password in cleartext, so it needs --source-tls, \
+                 or --plain-without-tls"
+                    .into(),
             ));
         }
         if self.source_username.is_some() {

@@ -67,7 +67,8 @@ pub fn run(args: Args) -> Result<(), CliError> {
     let mut wire = args.target.connect()?;
     let broker = Broker::find(&mut wire)?.ok_or_else(|| {
         CliError::failed(
-            "the broker isn't running on this machine: this command needs the broker's machine, Linux, and a broker whose binary is named klamm",
+            "the broker isn't running on this machine: this command needs the broker's machine, \
+             Linux, and a broker whose binary is named klamm",
         )
     })?;
     let end = match args.long_poll {

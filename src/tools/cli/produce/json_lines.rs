@@ -12,6 +12,9 @@ use klamm_model::Timestamp;
 use super::entry::{Content, Entry};
 use super::input::{BYTE_ORDER_MARK, Outbox, Parser};
 
+const NOT_HEADERS: &str =
+    r#"the headers must be a list such as [{"key": "a", "value": "1"}], with keys that are text"#;
+
 pub struct JsonLines;
 
 /// Other fields are refused: such a line is probably a value itself, and would become an empty record.
@@ -134,7 +137,7 @@ fn headers(json: &RawValue) -> Result<Vec<(String, Option<Bytes>)>, String> {
         Ok(headers) => Vec::from_iter(headers.into_iter().map(|it| (it.key, it.value))),
         Err(_) => serde_json::from_str::<BTreeMap<String, Option<&RawValue>>>(json.get())
             .map(Vec::from_iter)
-            .map_err(|_| r#"the headers must be a list such as [{"key": "a", "value": "1"}], with keys that are text"#)?,
+            .map_err(|_| NOT_HEADERS)?,
     };
     let value = |json: &RawValue| {
         let bytes = bytes(json.get())?;

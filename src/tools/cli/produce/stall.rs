@@ -91,7 +91,8 @@ async fn causes(args: &Args, client: &Client) -> Result<Vec<String>, ClientError
     }
     if causes.is_empty() {
         causes.push(
-            "the brokers are responding, so the cause may be a quota, a full disk, min.insync.replicas or a mirror that isn't cut over"
+            "the brokers are responding, so the cause may be a quota, a full disk, \
+             min.insync.replicas or a mirror that isn't cut over"
                 .into(),
         );
     }

@@ -101,12 +101,15 @@ pub async fn produce(
 /// The broker's refusal names an id that is used only once, but the ACL has to be for all of them.
 async fn missing_right(args: &Args, client: &Client) -> Option<CliError> {
     let ids = Resource::transactional_id(TEMPORARY_ID_PREFIX);
-    args.bootstrap.is_denied(&client.admin(), Operation::Write, ids).await.then(|| {
-        CliError::failed(format!(
-            "this user may not use transactions; to allow it: klamm acl add --user NAME write transactional-id \
-             '{TEMPORARY_ID_PREFIX}*'"
-        ))
-    })
+    args.bootstrap
+        .is_denied(&client.admin(), Operation::Write, ids)
+        .await
+        .then(|| {
+            CliError::failed(format!(
+                "this user may not use transactions; to allow it: \
+                 klamm acl add --user NAME write transactional-id '{TEMPORARY_ID_PREFIX}*'"
+            ))
+        })
 }
 
 fn failed(error: TransactionError) -> CliError {

@@ -49,7 +49,9 @@ impl Limits {
         }
         match limits.is_empty() {
             true => Err(CliError::Usage(
-                "specify what to limit, with --produce, --consume, --request-time, --partition-changes or --connections".into(),
+                "specify what to limit, with --produce, --consume, --request-time, \
+                 --partition-changes or --connections"
+                    .into(),
             )),
             false => Ok(limits),
         }

@@ -213,12 +213,22 @@ impl Evidence<'_> {
         let share = worst.records()? as f64 / self.lag() as f64;
         (share >= HOT_SHARE && own > HOT_FACTOR * others).then(|| Diagnosis {
             cause: Cause::HotPartition,
-            summary: format!("{} gets far more records than the other partitions.", name(worst)),
+            summary: format!(
+                "{} gets far more records than the other partitions.",
+                name(worst)
+            ),
             evidence: vec![
                 format!("It has {:.0} % of the lag.", 100.0 * share),
-                format!("It gets {}, and the others {} on average.", rate(own), rate(others)),
+                format!(
+                    "It gets {}, and the others {} on average.",
+                    rate(own),
+                    rate(others)
+                ),
             ],
-            remedy: Some("Spread the records over more keys. More members don't help, since one member reads a partition."),
+            remedy: Some(
+                "Spread the records over more keys. More members don't help, \
+                 since one member reads a partition.",
+            ),
         })
     }
 

@@ -105,7 +105,10 @@ pub fn position(text: &str) -> Result<StartAt, String> {
         return Ok(StartAt::Time(Timestamp(then.max(0))));
     }
     time(text.trim()).map(StartAt::Time).map_err(|error| {
-        format!("expected beginning, end, an offset, an age such as 1h, or a time such as 2026-01-31T12:00:00Z ({error})")
+        format!(
+            "expected beginning, end, an offset, an age such as 1h, \
+             or a time such as 2026-01-31T12:00:00Z ({error})"
+        )
     })
 }
 

@@ -84,7 +84,8 @@ impl SourceConfig {
         let connected = Client::connect_to_kafka(config, security).await;
         connected.map_err(|mut error| {
             if let ClientError::ConnectionLost { reason, .. } = &mut error {
-                *reason += "; check that it is a listener for Kafka's clients, and whether it needs TLS or a login";
+                *reason += "; check that it is a listener for Kafka's clients, \
+                         and whether it needs TLS or a login";
             }
             Error::Cluster(Side::Source, error)
         })

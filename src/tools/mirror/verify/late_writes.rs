@@ -69,7 +69,8 @@ impl LateWrites {
                     report.problems.push(message);
                 }
                 Ok((_, Finding::NotCompared)) => not_compared.push(format!(
-                    "{subject}: not compared, since the target has deleted or compacted the offsets at which the source ends"
+                    "{subject}: not compared, since the target has deleted or compacted the \
+                     offsets at which the source ends"
                 )),
                 Err(error) => report.problem(subject, error),
             }

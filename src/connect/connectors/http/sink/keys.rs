@@ -5,6 +5,7 @@ use klamm_connect::Key;
 const HOUR_MS: i64 = 3_600_000;
 const FORMATS: &[&str] = &["json", "string"];
 
+#[rustfmt::skip]
 pub const KEYS: &[Key] = &[
     Key::string("http.api.url", "The URL. Its path and query may contain ${topic}, ${key}, or a field as ${name}.").required(),
     Key::choice("request.method", &["POST", "PUT", "PATCH"], "The method.").default("POST"),

@@ -175,7 +175,8 @@ impl Tail {
         };
         if let Some(consequence) = consequence {
             self.problems.warn(format!(
-                "{path} was {event} after {position} bytes had been read, and no copy of it was found; {consequence}"
+                "{path} was {event} after {position} bytes had been read, \
+                 and no copy of it was found; {consequence}"
             ));
         }
         if is_truncated || was_reported || was_replaced || *position == 0 {

@@ -64,7 +64,8 @@ impl Tail {
         let mark = found.unwrap_or_default();
         if matches!(start, Start::At(_)) && mark.position != position {
             self.problems.warn(format!(
-                "no line of {path} begins at byte {position}, so reading continues at byte {}, and lines may be repeated",
+                "no line of {path} begins at byte {position}, so reading continues at byte {}, \
+                 and lines may be repeated",
                 mark.position
             ));
         }

@@ -74,14 +74,18 @@ pub fn enumerate<'a>(mut tables: impl Iterator<Item = &'a Listed>) -> Option<Str
 pub async fn list(connection: &mut Connection) -> Result<Vec<Listed>> {
     let sql = format!(
         "SELECT c.oid, nspname, relname, relkind = 'p', relpersistence = 'p',
-             (SELECT string_agg(relid::oid::text, ' ') FROM pg_partition_ancestors(c.oid) WHERE relid::oid <> c.oid),
+             (SELECT string_agg(relid::oid::text, ' ') FROM pg_partition_ancestors(c.oid)
+                 WHERE relid::oid <> c.oid),
              relreplident = 'f' OR EXISTS (
                  SELECT FROM pg_index WHERE indrelid = c.oid AND indimmediate
-                     AND CASE relreplident WHEN 'd' THEN indisprimary WHEN 'i' THEN indisreplident END),
-             has_schema_privilege(n.oid, 'USAGE') AND has_any_column_privilege(c.oid, 'SELECT') AND NOT row_security_active(c.oid),
+                     AND CASE relreplident WHEN 'd' THEN indisprimary
+                                           WHEN 'i' THEN indisreplident END),
+             has_schema_privilege(n.oid, 'USAGE') AND has_any_column_privilege(c.oid, 'SELECT')
+                 AND NOT row_security_active(c.oid),
              n.oid
          FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
-         WHERE relkind IN ('r', 'p') AND relpersistence <> 't' AND c.oid >= {FIRST_USER_OID} ORDER BY c.oid"
+         WHERE relkind IN ('r', 'p') AND relpersistence <> 't' AND c.oid >= {FIRST_USER_OID}
+             ORDER BY c.oid"
     );
     let listed = |row: &Row| {
         Ok(Listed {
@@ -111,11 +115,14 @@ pub async fn describe(
     name: &str,
 ) -> Result<Definition> {
     let sql = format!(
-        "SELECT attname, atttypid, atttypmod, NOT (attnotnull OR typnotnull), pg_get_expr(adbin, adrelid), attgenerated <> '',
+        "SELECT attname, atttypid, atttypmod, NOT (attnotnull OR typnotnull),
+             pg_get_expr(adbin, adrelid), attgenerated <> '',
              format_type(atttypid, atttypmod) || coalesce(
-                 (SELECT format(' COLLATE %s.%I', collnamespace::regnamespace, collname) FROM pg_collation WHERE oid = attcollation), ''),
+                 (SELECT format(' COLLATE %s.%I', collnamespace::regnamespace, collname)
+                     FROM pg_collation WHERE oid = attcollation), ''),
              a.xmin, (SELECT relfilenode FROM pg_class WHERE oid = {oid})
-         FROM pg_attribute a JOIN pg_type t ON t.oid = atttypid LEFT JOIN pg_attrdef ON (adrelid, adnum) = (attrelid, attnum)
+         FROM pg_attribute a JOIN pg_type t ON t.oid = atttypid
+             LEFT JOIN pg_attrdef ON (adrelid, adnum) = (attrelid, attnum)
          WHERE attrelid = {oid} AND attnum > 0 AND NOT attisdropped ORDER BY attnum"
     );
     let mut columns: Vec<Column> = Vec::new();
@@ -136,7 +143,8 @@ pub async fn describe(
     }
     let sql = format!(
         "SELECT indexrelid, attname, indisreplident, indisprimary
-         FROM pg_index JOIN pg_class c ON c.oid = indexrelid, unnest(indkey) WITH ORDINALITY AS key (number, position), pg_attribute
+         FROM pg_index JOIN pg_class c ON c.oid = indexrelid,
+             unnest(indkey) WITH ORDINALITY AS key (number, position), pg_attribute
          WHERE indrelid = {oid} AND {KEY_CONDITION} AND position <= indnkeyatts
              AND (attrelid, attnum) = (indrelid, number)
          ORDER BY {KEY_PREFERENCE}, position"
@@ -216,9 +224,11 @@ async fn data_type(
     let mut oid = oid;
     loop {
         let sql = format!(
-            "SELECT CASE WHEN typtype = 'b' OR t.oid < {FIRST_USER_OID} THEN typname END, typtype, typbasetype, typtypmod,
+            "SELECT CASE WHEN typtype = 'b' OR t.oid < {FIRST_USER_OID} THEN typname END,
+                 typtype, typbasetype, typtypmod,
                  typcategory = 'A', typelem, scale(0::money::numeric), enumlabel
-             FROM pg_type t LEFT JOIN pg_enum ON enumtypid = t.oid WHERE t.oid = {oid} ORDER BY enumsortorder"
+             FROM pg_type t LEFT JOIN pg_enum ON enumtypid = t.oid WHERE t.oid = {oid}
+                 ORDER BY enumsortorder"
         );
         let rows = connection.query(&sql).await?;
         let Some(row) = rows.first() else {

@@ -151,21 +151,28 @@ impl KeyHistory {
     async fn query(&self, server: &mut Server, condition: &str) -> Result<(Vec<Row>, Lsn)> {
         let sql = format!(
             "SELECT t.oid, numbers,
-                 to_json(ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = t.oid AND attnum = ANY (numbers)
+                 to_json(ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = t.oid
+                     AND attnum = ANY (numbers)
                      ORDER BY array_position(numbers, attnum))),
                  (SELECT d.xmin FROM pg_depend d
-                  WHERE refclassid = 'pg_class'::regclass AND refobjid = t.oid AND age(d.xmin) BETWEEN 0 AND age('{}'::xid)
-                      AND (objid IN (SELECT oid FROM pg_constraint WHERE conrelid = t.oid AND conindid = indexrelid AND contype <> 'f')
-                          OR objid = indexrelid AND d.xmin IN (SELECT xmin FROM pg_attribute WHERE attrelid = indexrelid))
-                      AND d.xmin NOT IN (SELECT xmin FROM pg_depend WHERE classid = 'pg_type'::regclass AND objid = reltype)
+                  WHERE refclassid = 'pg_class'::regclass AND refobjid = t.oid
+                      AND age(d.xmin) BETWEEN 0 AND age('{}'::xid)
+                      AND (objid IN (SELECT oid FROM pg_constraint WHERE conrelid = t.oid
+                          AND conindid = indexrelid AND contype <> 'f')
+                          OR objid = indexrelid AND d.xmin IN (SELECT xmin FROM pg_attribute
+                              WHERE attrelid = indexrelid))
+                      AND d.xmin NOT IN (SELECT xmin FROM pg_depend
+                          WHERE classid = 'pg_type'::regclass AND objid = reltype)
                   LIMIT 1),
                  is_needed, nspname, relname
              FROM pg_class t JOIN pg_namespace n ON n.oid = relnamespace
                  LEFT JOIN LATERAL (
                      SELECT indexrelid, (indkey::int2[])[0:indnkeyatts - 1] AS numbers,
-                         indisreplident OR indisprimary AND indimmediate AND t.relreplident = 'd' AS is_identity
+                         indisreplident OR indisprimary AND indimmediate
+                             AND t.relreplident = 'd' AS is_identity
                      FROM pg_index JOIN pg_class c ON c.oid = indexrelid
-                     WHERE indrelid = t.oid AND {KEY_CONDITION} ORDER BY {KEY_PREFERENCE} LIMIT 1) key ON true,
+                     WHERE indrelid = t.oid AND {KEY_CONDITION}
+                         ORDER BY {KEY_PREFERENCE} LIMIT 1) key ON true,
                  LATERAL (SELECT relreplident = 'f' OR NOT is_identity AS is_needed) need
              WHERE relkind IN ('r', 'p') AND t.oid >= {FIRST_USER_OID} AND ({condition})",
             self.horizon

@@ -28,9 +28,11 @@ impl Published {
         }
         // Through JSON, since older versions lack these columns.
         let sql = format!(
-            "SELECT c.oid, CASE WHEN to_jsonb(r)->>'prattrs' IS NOT NULL THEN to_jsonb(t)->>'attnames' END, to_jsonb(t)->>'rowfilter'
+            "SELECT c.oid, CASE WHEN to_jsonb(r)->>'prattrs' IS NOT NULL
+                 THEN to_jsonb(t)->>'attnames' END, to_jsonb(t)->>'rowfilter'
              FROM pg_publication_tables t JOIN pg_publication p USING (pubname)
-                 JOIN pg_namespace n ON nspname = schemaname JOIN pg_class c ON (relnamespace, relname) = (n.oid, tablename)
+                 JOIN pg_namespace n ON nspname = schemaname JOIN pg_class c
+                     ON (relnamespace, relname) = (n.oid, tablename)
                  LEFT JOIN pg_publication_rel r ON (prpubid, prrelid) = (p.oid, c.oid)
              WHERE pubname = {}",
             literal(&options.publication)

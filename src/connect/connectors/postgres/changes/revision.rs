@@ -39,8 +39,9 @@ impl Revision {
     pub async fn of_table(server: &mut Server, oid: u32) -> Result<Revision> {
         let condition = format!(
             "prrelid = ANY (ARRAY(SELECT unnest(ARRAY[oid, relnamespace]) FROM pg_class
-                 WHERE oid = ANY ({oid}::oid || ARRAY(SELECT relid::oid FROM pg_partition_ancestors({oid}::oid)))))"
-);
+                 WHERE oid = ANY ({oid}::oid || ARRAY(SELECT relid::oid
+                     FROM pg_partition_ancestors({oid}::oid)))))"
+        );
         Revision::of_entries(server, &condition).await
     }
 
@@ -63,9 +64,11 @@ impl Revision {
         };
         let sql = format!(
             "SELECT concat_ws(' ', concat(oid, '/', xmin), (
-                 SELECT string_agg(concat(prrelid, ':', entry.oid, ' ', (SELECT min(tag) FROM {TAGS} WHERE oid = prrelid)),
+                 SELECT string_agg(concat(prrelid, ':', entry.oid, ' ', (SELECT min(tag)
+                     FROM {TAGS} WHERE oid = prrelid)),
                      ' ' ORDER BY entry.oid)
-                 FROM (SELECT prrelid, oid FROM pg_publication_rel WHERE prpubid = p.oid {schemas}) entry
+                 FROM (SELECT prrelid, oid FROM pg_publication_rel
+                     WHERE prpubid = p.oid {schemas}) entry
                  WHERE {condition}))
              FROM pg_publication p WHERE pubname = $1"
         );

@@ -71,7 +71,8 @@ impl Snapshot {
         // Early releases of PostgreSQL 12 take only one statement at a time in a replication session.
         session.query("SAVEPOINT unlocked").await?;
         let sql = format!(
-            "SELECT {LOG_END}, txid_snapshot_xmax(s), txid_snapshot_xmin(s) FROM txid_current_snapshot() s"
+            "SELECT {LOG_END}, txid_snapshot_xmax(s), \
+             txid_snapshot_xmin(s) FROM txid_current_snapshot() s"
         );
         let row = session.query(&sql).await?.pop().unwrap_or(Row(Vec::new()));
         Topics::check_all(server).await?;
@@ -280,7 +281,8 @@ impl Snapshot {
             .await
             .map_err(retry_if_undefined)?;
         let sql = format!(
-            "SELECT FROM pg_class WHERE oid IN (SELECT {oid}::oid UNION SELECT relid FROM pg_partition_tree({oid}::oid))
+            "SELECT FROM pg_class WHERE oid IN (SELECT {oid}::oid UNION SELECT relid
+                 FROM pg_partition_tree({oid}::oid))
                  AND (relfilenode <> pg_relation_filenode(oid) OR {name}::regclass <> {oid}::oid)"
         );
         match self

@@ -115,8 +115,9 @@ impl Streamed {
         match (0..cells.len()).find(is_lost) {
             Some(index) if !events.options.skips("c") => events.tolerate(
                 &format!(
-                    "the log lacks the large value of {}.{} in a row whose new key has brought it into the topic: give the table \
-                     REPLICA IDENTITY FULL, and reset the connector's offsets to take a new snapshot",
+                    "the log lacks the large value of {}.{} in a row whose new key has brought \
+                     it into the topic: give the table REPLICA IDENTITY FULL, \
+                     and reset the connector's offsets to take a new snapshot",
                     self.table.full_name, self.table.definition.columns[index].name
                 ),
                 "writes a placeholder",

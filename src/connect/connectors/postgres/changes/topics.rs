@@ -21,9 +21,12 @@ impl Topics {
             let topic = options.topic(&table.schema, &table.name);
             if let Some(other) = owners.insert(topic.clone(), table) {
                 server.context.warn(&format!(
-                    "the tables {} and {} share the topic {topic}, where rows with equal keys may replace each other; \
-                     topic.naming.strategy={UNICODE_TOPICS} or another topic.delimiter separates them",
-                    other.sql_name(), table.sql_name()
+                    "the tables {} and {} share the topic {topic}, \
+                     where rows with equal keys may replace each other; \
+                     topic.naming.strategy={UNICODE_TOPICS} or another topic.delimiter \
+                     separates them",
+                    other.sql_name(),
+                    table.sql_name()
                 ));
             }
         }

@@ -64,7 +64,8 @@ impl Witness {
 pub async fn gap(server: &mut Server, offset: &Offset) -> Result<Option<String>> {
     Ok((!replay_matches(server, offset).await?).then(|| {
         format!(
-            "the server's log before the connector's offset {} isn't the one that was read, so it has been restored",
+            "the server's log before the connector's offset {} isn't the one that was read, \
+             so it has been restored",
             offset.lsn
         )
     }))

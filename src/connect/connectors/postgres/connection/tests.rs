@@ -91,10 +91,15 @@ async fn each_sslmode_checks_what_it_promises() {
     server.write("client.crt", &client.certificate);
     server.write("client.key", &client.key);
     server.sql(
-        "CREATE USER holder; CREATE USER plain; ALTER SYSTEM SET ssl = on; ALTER SYSTEM SET ssl_ca_file = 'root.crt';
+        "CREATE USER holder; CREATE USER plain; ALTER SYSTEM SET ssl = on;
+         ALTER SYSTEM SET ssl_ca_file = 'root.crt';
          ALTER SYSTEM SET ssl_max_protocol_version = 'TLSv1.2'",
     );
-    server.write("pg_hba.conf", "hostssl all holder all cert\nhostnossl all plain all trust\nhostssl all postgres all trust\n");
+    server.write(
+        "pg_hba.conf",
+        "hostssl all holder all cert\nhostnossl all plain all trust\nhostssl all \
+         postgres all trust\n",
+    );
     server.restart();
 
     let cases = [

@@ -65,8 +65,10 @@ impl Offsets {
         partitions: &[TopicPartition],
     ) -> Result<Positions> {
         let sql = format!(
-            "INSERT INTO {} (connector, topic, partition, topic_id, owner) VALUES ($1, $2, $3, $4, txid_current())
-             ON CONFLICT (connector, topic, partition, topic_id) DO UPDATE SET owner = excluded.owner
+            "INSERT INTO {} (connector, topic, partition, topic_id, owner)
+                 VALUES ($1, $2, $3, $4, txid_current())
+             ON CONFLICT (connector, topic, partition, topic_id) DO UPDATE
+                 SET owner = excluded.owner
              RETURNING owner, next_offset",
             self.table
         );

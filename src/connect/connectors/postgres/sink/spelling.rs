@@ -105,7 +105,8 @@ impl Locale {
             {
                 let sample = &self.sample_amount;
                 losses.report(&format!(
-                    "an amount such as 1,234 is ambiguous, so it is read by the server's lc_monetary, which writes {sample}; send plain numbers"
+                    "an amount such as 1,234 is ambiguous, so it is read by the server's \
+                     lc_monetary, which writes {sample}; send plain numbers"
                 ));
                 match sample.contains("1.2") || sample.contains("4,0") {
                     true => comma.into(),
@@ -119,7 +120,8 @@ impl Locale {
     fn date_order(&self, losses: Losses<'_>) -> &str {
         self.configured_order.as_ref().unwrap_or_else(|| {
             losses.report(&format!(
-                "a date such as 01/02/03 is ambiguous, so it is read in the server's order {}; set klamm.date.order",
+                "a date such as 01/02/03 is ambiguous, so it is read in the server's order {}; \
+                 set klamm.date.order",
                 self.server_order
             ));
             &self.server_order

@@ -58,10 +58,11 @@ fn deep_text() {
 /// Records within each other, the innermost of which has a field of the outermost.
 fn ring(length: usize, field_type: &str) -> String {
     (0..length).rev().fold("\"R0\"".to_owned(), |next, number| {
-            format!(
-                r#"{{"type":"record","name":"R{number}","fields":[{{"name":"next","type":{next}}},{{"name":"a","type":"{field_type}"}}]}}"#
-            )
-        })
+        format!(
+            r#"{{"type":"record","name":"R{number}","fields":[
+                {{"name":"next","type":{next}}},{{"name":"a","type":"{field_type}"}}]}}"#
+        )
+    })
 }
 
 /// The text is flat, but the definitions would move into each other.

@@ -258,8 +258,10 @@ fn changes_in_many_recursive_types() {
             .map(|index| {
                 let next = (index + 1) % 1000;
                 format!(
-                    r##""{index}":{{"maxProperties":{limit},"properties":{{"next":{{"$ref":"#/definitions/{next}"}},
-                        "any":{{"anyOf":[{{"$ref":"#/definitions/{next}"}},{{"type":"null"}}]}}}}}}"##
+                    r##""{index}":{{"maxProperties":{limit},"properties":{{
+                        "next":{{"$ref":"#/definitions/{next}"}},
+                        "any":{{"anyOf":[{{"$ref":"#/definitions/{next}"}},
+                                         {{"type":"null"}}]}}}}}}"##
                 )
             })
             .collect();

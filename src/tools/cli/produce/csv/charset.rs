@@ -19,9 +19,16 @@ pub enum Charset {
 
 pub fn named(label: &str) -> Result<&'static Encoding, String> {
     let spellings = [label.to_owned(), label.replace('-', "")];
-    match spellings.iter().find_map(|it| Encoding::for_label(it.as_bytes())) {
+    match spellings
+        .iter()
+        .find_map(|it| Encoding::for_label(it.as_bytes()))
+    {
         Some(encoding) if encoding.is_ascii_compatible() => Ok(encoding),
-        _ => Err("expected a name such as windows-1252, iso-8859-2, gbk or shift_jis; convert others with iconv".into()),
+        _ => Err(
+            "expected a name such as windows-1252, iso-8859-2, gbk or shift_jis; \
+             convert others with iconv"
+                .into(),
+        ),
     }
 }
 

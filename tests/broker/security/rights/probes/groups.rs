@@ -60,8 +60,10 @@ pub fn offset_delete(asker: &mut Asker, _: &World) {
 
 pub fn join_group(asker: &mut Asker, _: &World) {
     use api::join_group::*;
-    asker.ask::<Api>("", with!(Request, group_id: MISSING.into(), member_id: NOBODY.into(), session_timeout_ms: 30_000,
-        protocol_type: "consumer".into(), protocols: vec![with!(JoinGroupRequestProtocol, name: "range".into())]));
+    let protocol = with!(JoinGroupRequestProtocol, name: "range".into());
+    let request = with!(Request, group_id: MISSING.into(), member_id: NOBODY.into(),
+        session_timeout_ms: 30_000, protocol_type: "consumer".into(), protocols: vec![protocol]);
+    asker.ask::<Api>("", request);
 }
 
 pub fn heartbeat(asker: &mut Asker, _: &World) {

@@ -29,9 +29,9 @@ pub fn share_group_describe(asker: &mut Asker, _: &World) {
 pub fn share_fetch(asker: &mut Asker, world: &World) {
     use api::share_fetch::*;
     let topic = with!(api::share_acknowledge::AcknowledgeTopic, topic_id: world.ids[OTHER], partitions: vec![Default::default()]);
-    asker.ask::<Api>("", with!(Request, group_id: Some(MISSING.into()), member_id: Some(MEMBER.into()), max_records: 1, batch_size: 1,
-            min_bytes: 1, max_wait_ms: 3_000,
-            topics: vec![topic]));
+    let request = with!(Request, group_id: Some(MISSING.into()), member_id: Some(MEMBER.into()),
+        max_records: 1, batch_size: 1, min_bytes: 1, max_wait_ms: 3_000, topics: vec![topic]);
+    asker.ask::<Api>("", request);
 }
 
 pub fn share_acknowledge(asker: &mut Asker, _: &World) {

@@ -311,7 +311,8 @@ async fn messages_that_share_a_position_with_changes_are_written_once() {
     let [a, b, c, d] = ["a", "b", "c", "d"].map(emit);
     server.sql(&format!(
         "{a};
-         BEGIN; SAVEPOINT s; {b}; RELEASE s; INSERT INTO items VALUES (1); {c}; INSERT INTO items VALUES (2); COMMIT;
+         BEGIN; SAVEPOINT s; {b}; RELEASE s; INSERT INTO items VALUES (1); {c};
+         INSERT INTO items VALUES (2); COMMIT;
          BEGIN; SAVEPOINT s; {d}; RELEASE s; COPY items FROM STDIN;\n3\n4\n\\.\nCOMMIT;
          INSERT INTO items VALUES (5)"
     ));
@@ -355,7 +356,8 @@ async fn a_snapshot_without_a_log_continues_only_if_no_row_can_have_moved() {
 async fn a_row_doesnt_enter_its_topic_without_its_large_values() {
     let server = PostgreSql::start();
     server.sql(
-        "CREATE TABLE items (id int PRIMARY KEY, large text); ALTER TABLE items ALTER large SET STORAGE EXTERNAL;
+        "CREATE TABLE items (id int PRIMARY KEY, large text);
+         ALTER TABLE items ALTER large SET STORAGE EXTERNAL;
          INSERT INTO items SELECT generate_series(1, 9), repeat('x', 9000)",
     );
     let mut task = Task::new(&server, &[("max.batch.size", "3")]);

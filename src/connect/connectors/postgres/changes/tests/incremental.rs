@@ -8,7 +8,8 @@ const EXECUTE: &str = r#"INSERT INTO signals VALUES (DEFAULT, 'execute-snapshot'
 async fn start(server: &PostgreSql) -> Task {
     server.sql(
         "CREATE TABLE signals (id serial PRIMARY KEY, type text, data text);
-         CREATE TABLE items (id int PRIMARY KEY, n int, large text); ALTER TABLE items ALTER large SET STORAGE EXTERNAL;
+         CREATE TABLE items (id int PRIMARY KEY, n int, large text);
+         ALTER TABLE items ALTER large SET STORAGE EXTERNAL;
          INSERT INTO items SELECT generate_series(1, 12), 0, repeat('x', 3000);
          ALTER SYSTEM SET wal_writer_delay = 1; SELECT pg_reload_conf()",
     );
@@ -53,9 +54,12 @@ async fn each_row_is_written_once_as_it_is_at_its_place_among_the_changes() {
     let mut writer = connect(&server).await;
     writer.query("SELECT pg_advisory_lock(1)").await.unwrap();
     server.sql(
-        r#"CREATE FUNCTION gate() RETURNS bool SET lock_timeout = 0 LANGUAGE sql AS 'SELECT pg_advisory_xact_lock(1); SELECT true';
-           INSERT INTO signals VALUES (0, 'execute-snapshot', '{"data-collections": ["public.items"], "type": "INCREMENTAL",
-               "additional-conditions": [{"data-collection": "public.items", "filter": "gate() AND id < 8"}]}')"#,
+        r#"CREATE FUNCTION gate() RETURNS bool SET lock_timeout = 0 LANGUAGE sql
+               AS 'SELECT pg_advisory_xact_lock(1); SELECT true';
+           INSERT INTO signals VALUES (0, 'execute-snapshot', '{
+               "data-collections": ["public.items"], "type": "INCREMENTAL",
+               "additional-conditions": [
+                   {"data-collection": "public.items", "filter": "gate() AND id < 8"}]}')"#,
     );
     let writing = async {
         let waiting = "SELECT FROM pg_locks WHERE NOT granted";
@@ -156,8 +160,10 @@ async fn a_snapshot_ends_at_the_key_that_was_the_last_when_it_began() {
     assert_eq!(rows(&task).len(), 12);
 
     server.sql(
-        r#"TRUNCATE items; ALTER TABLE items RENAME TO "i$d"; INSERT INTO "i$d" VALUES (1, 0, repeat('x', 3000));
-           INSERT INTO signals VALUES (0, 'execute-snapshot', '{"data-collections": ["\"public\".\"i$d\""], "additional-condition": ""}')"#,
+        r#"TRUNCATE items; ALTER TABLE items RENAME TO "i$d";
+           INSERT INTO "i$d" VALUES (1, 0, repeat('x', 3000));
+           INSERT INTO signals VALUES (0, 'execute-snapshot',
+               '{"data-collections": ["\"public\".\"i$d\""], "additional-condition": ""}')"#,
     );
     task.read(task.records.len() + 2).await;
     finish(&mut task).await;

@@ -87,7 +87,8 @@ async fn a_publication_that_lacks_an_operation_is_refused() {
 async fn a_snapshot_has_only_the_published_rows_and_columns() {
     let server = PostgreSql::start();
     server.sql(
-        "CREATE TABLE t (withheld text, id int PRIMARY KEY); INSERT INTO t SELECT 'x', unnest('{1,2,3,4,50}'::int[]);
+        "CREATE TABLE t (withheld text, id int PRIMARY KEY);
+         INSERT INTO t SELECT 'x', unnest('{1,2,3,4,50}'::int[]);
          CREATE PUBLICATION dbz_publication FOR TABLE t (id) WHERE (id < 3 OR id < 10)",
     );
     let mut task = Task::new(&server, &[("max.batch.size", "2")]);
@@ -107,7 +108,8 @@ async fn a_snapshot_has_only_the_published_rows_and_columns() {
 async fn a_publication_that_may_have_withheld_changes_is_fatal() {
     let server = PostgreSql::start();
     server.sql(
-        "CREATE TABLE t (id int PRIMARY KEY); CREATE SCHEMA s; CREATE TABLE s.t (id int PRIMARY KEY);
+        "CREATE TABLE t (id int PRIMARY KEY); CREATE SCHEMA s;
+         CREATE TABLE s.t (id int PRIMARY KEY);
          CREATE PUBLICATION p FOR TABLE t, TABLES IN SCHEMA s",
     );
     let mut task = Task::new(
@@ -155,7 +157,8 @@ async fn a_publication_that_may_have_withheld_changes_is_fatal() {
 async fn a_publication_may_gain_tables_and_lose_those_that_arent_read() {
     let server = PostgreSql::start();
     server.sql(
-        "CREATE TABLE unread (id int PRIMARY KEY); CREATE TABLE dropped (LIKE unread INCLUDING ALL);
+        "CREATE TABLE unread (id int PRIMARY KEY);
+         CREATE TABLE dropped (LIKE unread INCLUDING ALL);
          CREATE PUBLICATION dbz_publication FOR TABLE unread, dropped",
     );
     let mut task = Task::new(&server, &[("table.exclude.list", "public.unread")]);
@@ -180,7 +183,8 @@ async fn when_needed_reads_the_slot_before_it_makes_up_for_the_publication() {
     task.read(2).await;
     task.stop();
     server.sql(
-        "DELETE FROM t WHERE id = 1; CREATE USER dba SUPERUSER; ALTER PUBLICATION dbz_publication OWNER TO dba",
+        "DELETE FROM t WHERE id = 1; CREATE USER dba SUPERUSER; \
+         ALTER PUBLICATION dbz_publication OWNER TO dba",
     );
     task.read(3).await;
     assert_eq!(task.summary()[2], "d 1");
@@ -223,7 +227,8 @@ async fn connectors_dont_take_turns_at_filtering_one_publication() {
 async fn a_table_may_be_dropped_from_a_publication_that_has_its_schema() {
     let server = PostgreSql::start();
     server.sql(
-        "CREATE TABLE t (id int PRIMARY KEY); CREATE PUBLICATION dbz_publication FOR TABLE t, TABLES IN SCHEMA public",
+        "CREATE TABLE t (id int PRIMARY KEY); CREATE PUBLICATION dbz_publication FOR TABLE t, \
+         TABLES IN SCHEMA public",
     );
     let mut task = Task::new(&server, &[]);
     task.step().await;
@@ -237,7 +242,8 @@ async fn a_table_may_be_dropped_from_a_publication_that_has_its_schema() {
 async fn a_table_that_takes_a_published_name_is_fatal_unless_it_was_published() {
     let server = PostgreSql::start();
     server.sql(
-        "CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE ready (LIKE t INCLUDING ALL); CREATE SCHEMA s;
+        "CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE ready (LIKE t INCLUDING ALL);
+         CREATE SCHEMA s;
          CREATE PUBLICATION dbz_publication FOR TABLE t, ready, TABLES IN SCHEMA s",
     );
     let keys = [

@@ -12,8 +12,10 @@ async fn problems(task: &Task) -> String {
 async fn validation_names_what_is_missing_and_changes_nothing() {
     let mut server = PostgreSql::start();
     server.sql(
-        "CREATE USER reader PASSWORD 'secret'; CREATE TABLE items (id int PRIMARY KEY); CREATE TABLE log (line text);
-         CREATE TABLE hidden (id int PRIMARY KEY); GRANT SELECT ON hidden TO reader; ALTER TABLE hidden ENABLE ROW LEVEL SECURITY",
+        "CREATE USER reader PASSWORD 'secret'; CREATE TABLE items (id int PRIMARY KEY);
+         CREATE TABLE log (line text);
+         CREATE TABLE hidden (id int PRIMARY KEY); GRANT SELECT ON hidden TO reader;
+         ALTER TABLE hidden ENABLE ROW LEVEL SECURITY",
     );
     let mut task = Task::new(&server, &[]);
     assert!(
@@ -74,9 +76,11 @@ async fn validation_names_what_is_missing_and_changes_nothing() {
 async fn a_filtered_publication_follows_the_config_with_few_rights() {
     let server = PostgreSql::start();
     server.sql(
-        "CREATE USER owner REPLICATION PASSWORD 'secret'; GRANT CREATE ON DATABASE postgres TO owner; GRANT CREATE ON SCHEMA public TO owner;
+        "CREATE USER owner REPLICATION PASSWORD 'secret';
+         GRANT CREATE ON DATABASE postgres TO owner; GRANT CREATE ON SCHEMA public TO owner;
          CREATE SCHEMA closed; CREATE TABLE closed.log (line text); SET ROLE owner;
-         CREATE TABLE a (id int PRIMARY KEY); CREATE TABLE b (id int PRIMARY KEY); INSERT INTO a VALUES (1)",
+         CREATE TABLE a (id int PRIMARY KEY); CREATE TABLE b (id int PRIMARY KEY);
+         INSERT INTO a VALUES (1)",
     );
     let keys = [
         ("database.user", "owner"),

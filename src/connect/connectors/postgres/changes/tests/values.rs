@@ -27,9 +27,11 @@ async fn a_change_that_is_older_than_the_catalog_keeps_its_values() {
     task.step().await;
     task.stop();
     server.sql(
-        "INSERT INTO items VALUES (1, NULL, 'x', '{sad,NULL}'); TRUNCATE items; ALTER TABLE items ALTER n SET NOT NULL;
+        "INSERT INTO items VALUES (1, NULL, 'x', '{sad,NULL}'); TRUNCATE items;
+         ALTER TABLE items ALTER n SET NOT NULL;
          ALTER TYPE mood RENAME VALUE 'sad' TO 'blue';
-         CREATE TYPE gone AS ENUM ('a'); CREATE TABLE dropped (id int PRIMARY KEY, kind gone); INSERT INTO dropped VALUES (2, 'a');
+         CREATE TYPE gone AS ENUM ('a'); CREATE TABLE dropped (id int PRIMARY KEY, kind gone);
+         INSERT INTO dropped VALUES (2, 'a');
          DROP TABLE dropped; DROP TYPE gone",
     );
     task.read(1).await;
@@ -51,8 +53,10 @@ async fn a_change_that_is_older_than_the_catalog_keeps_its_values() {
 async fn nothing_is_replaced_silently() {
     let server = PostgreSql::start();
     server.sql(
-        "CREATE TABLE items (id int PRIMARY KEY, code int NOT NULL UNIQUE, amount numeric NOT NULL, numbers float8[], odd pg_lsn);
-         ALTER TABLE items ALTER numbers SET STORAGE EXTERNAL; ALTER TABLE items REPLICA IDENTITY USING INDEX items_code_key;
+        "CREATE TABLE items (id int PRIMARY KEY, code int NOT NULL UNIQUE,
+             amount numeric NOT NULL, numbers float8[], odd pg_lsn);
+         ALTER TABLE items ALTER numbers SET STORAGE EXTERNAL;
+         ALTER TABLE items REPLICA IDENTITY USING INDEX items_code_key;
          INSERT INTO items VALUES (1, 1, 'NaN', array_fill(1, '{500}'))",
     );
     let mut task = Task::new(
@@ -86,7 +90,8 @@ async fn nothing_is_replaced_silently() {
 async fn an_unchanged_value_without_a_placeholder_doesnt_become_null() {
     let server = PostgreSql::start();
     server.sql(
-        "CREATE TABLE items (id int PRIMARY KEY, n int, flags bool[]); ALTER TABLE items ALTER flags SET STORAGE EXTERNAL;
+        "CREATE TABLE items (id int PRIMARY KEY, n int, flags bool[]);
+         ALTER TABLE items ALTER flags SET STORAGE EXTERNAL;
          INSERT INTO items VALUES (1, 1, array_fill(true, '{9000}'))",
     );
     let mut task = Task::new(&server, &[]);
@@ -100,7 +105,8 @@ async fn an_unchanged_value_without_a_placeholder_doesnt_become_null() {
 async fn columns_are_masked_and_truncated_but_not_their_placeholders() {
     let server = PostgreSql::start();
     server.sql(
-        "CREATE TABLE t (id int PRIMARY KEY, card text, note text); ALTER TABLE t ALTER note SET STORAGE EXTERNAL;
+        "CREATE TABLE t (id int PRIMARY KEY, card text, note text);
+         ALTER TABLE t ALTER note SET STORAGE EXTERNAL;
          INSERT INTO t VALUES (1, '4111', repeat('ä', 9000))",
     );
     let mut task = Task::new(

@@ -42,7 +42,8 @@ async fn a_record_never_overwrites_a_later_one_with_an_equal_key() {
     let server = PostgreSql::start();
     server.sql(
         "CREATE EXTENSION citext;
-         CREATE TABLE a (id citext PRIMARY KEY, note citext REFERENCES a DEFERRABLE INITIALLY DEFERRED)",
+         CREATE TABLE a (id citext PRIMARY KEY,
+             note citext REFERENCES a DEFERRABLE INITIALLY DEFERRED)",
     );
     let records = [("x", "y"), ("z", "none"), ("y", "y"), ("X", "x")].map(|(id, parent)| {
         to("a", 0, row([("note", text(), parent.into())])).with_key(Data::new(&text(), id))
@@ -71,7 +72,8 @@ async fn a_batch_without_parents_isnt_written_again_for_each_orphan() {
     let server = PostgreSql::start();
     server.sql(
         "CREATE TABLE parents (id int PRIMARY KEY); INSERT INTO parents VALUES (0);
-         CREATE TABLE a (id int, note int REFERENCES parents DEFERRABLE INITIALLY DEFERRED, attempt serial)",
+         CREATE TABLE a (id int, note int REFERENCES parents DEFERRABLE INITIALLY DEFERRED,
+             attempt serial)",
     );
     let records = (0..100).map(|id| note("a", id, &id.to_string()));
     let orphans: Vec<_> = (1..100).map(|id| (id, "foreign key")).collect();
@@ -98,7 +100,8 @@ async fn a_change_that_its_batch_corrects_isnt_rejected() {
     let server = PostgreSql::start();
     server.sql(
         "CREATE TABLE parents (id int PRIMARY KEY); INSERT INTO parents VALUES (1);
-         CREATE TABLE a (id int PRIMARY KEY, note int REFERENCES parents DEFERRABLE INITIALLY DEFERRED)",
+         CREATE TABLE a (id int PRIMARY KEY,
+             note int REFERENCES parents DEFERRABLE INITIALLY DEFERRED)",
     );
     let cases: [(_, &[i64], _); 3] = [
         ("1>98 1>1 2>99", &[2], "1|1"),

@@ -65,7 +65,8 @@ async fn refused_rows_are_rejected_and_the_rest_is_written() {
         "CREATE DOMAIN short AS varchar(3);
          CREATE TABLE a (id int PRIMARY KEY, note short UNIQUE);
          CREATE TABLE b (id int PRIMARY KEY, note int REFERENCES b DEFERRABLE INITIALLY DEFERRED);
-         CREATE TABLE c (id int PRIMARY KEY CHECK (id % 97 <> 0 AND id NOT BETWEEN 100 AND 199), note text)",
+         CREATE TABLE c (id int PRIMARY KEY CHECK (id % 97 <> 0 AND id NOT BETWEEN 100
+             AND 199), note text)",
     );
     let notes = ["long", "a", "a", "n\0", "b", "last"].into_iter().zip(0..);
     let reports = write(&server, UPSERT, notes.map(|(text, id)| note("a", id, text))).await;
@@ -146,7 +147,8 @@ async fn tables_are_created_extended_and_followed() {
     sink.put(vec![wider(2, Some(6))]).await.unwrap();
     server.sql(
         "ALTER TABLE a ALTER level TYPE text, ALTER level SET NOT NULL, DROP note,
-             ADD note text GENERATED ALWAYS AS (id + 10) STORED, ALTER id ADD GENERATED ALWAYS AS IDENTITY",
+             ADD note text GENERATED ALWAYS AS (id + 10) STORED,
+                 ALTER id ADD GENERATED ALWAYS AS IDENTITY",
     );
     sink.put(vec![wider(2, None), note("a", 4, "ignored")])
         .await

@@ -125,8 +125,10 @@ async fn each_type_arrives_unchanged() {
         .collect();
     server.sql(&format!(
         "CREATE EXTENSION hstore; CREATE TABLE a ({});
-         ALTER USER postgres SET timezone = 'Asia/Tokyo'; ALTER USER postgres SET timezone_abbreviations = 'Australia';
-         ALTER USER postgres SET IntervalStyle = sql_standard; ALTER USER postgres SET array_nulls = off",
+         ALTER USER postgres SET timezone = 'Asia/Tokyo';
+         ALTER USER postgres SET timezone_abbreviations = 'Australia';
+         ALTER USER postgres SET IntervalStyle = sql_standard;
+         ALTER USER postgres SET array_nulls = off",
         columns.join(",")
     ));
 
