@@ -6,9 +6,9 @@
 FROM rust:1.95-bookworm AS build
 WORKDIR /src
 COPY . .
-RUN cargo build --locked --profile dist --bin klamm \
-    && cargo build --locked --profile dist --package klamm-sql \
-    && install -D -t out/usr/local/bin target/dist/klamm target/dist/klamm-sql \
+RUN cargo build --locked --release --bin klamm \
+    && cargo build --locked --release --package klamm-sql \
+    && install -D --strip -t out/usr/local/bin target/release/klamm target/release/klamm-sql \
     && packaging/licenses.py "$(rustc --print host-tuple)" klamm klamm-sql >THIRD-PARTY-LICENSES \
     && install -D -m 644 -t out/usr/share/doc/klamm LICENSE THIRD-PARTY-LICENSES \
     && install -D -m 644 packaging/container.toml out/etc/klamm/klamm.toml \

@@ -30,19 +30,19 @@ lock-python *ARGS:
 test:
     cargo test
 
-# The figures of docs/reference/performance.md: start `cargo run --profile dist -- server` first, on an empty data directory
+# The figures of docs/reference/performance.md: start `cargo run --release -- server` first, on an empty data directory
 bench *ARGS:
-    cargo run --profile dist -- perf machine
-    cargo run --profile dist -- perf connections --idle 1000 {{ARGS}}
-    cargo run --profile dist -- perf connections --long-poll 1000 {{ARGS}}
-    cargo run --profile dist -- perf produce --partitions 6 --topic b100 --records 20000000 --with-machine {{ARGS}}
-    cargo run --profile dist -- perf produce --partitions 6 --topic b1k --records 2000000 --record-size 1024 --with-machine {{ARGS}}
-    cargo run --profile dist -- perf consume --partitions 6 --topic b100 --rounds 3 {{ARGS}}
-    cargo run --profile dist -- perf consume --partitions 6 --topic b1k --rounds 3 {{ARGS}}
-    cargo run --profile dist -- perf latency --topic lat --records 1000000 --in-flight 256 --with-machine {{ARGS}}
-    cargo run --profile dist -- perf latency --topic spread --partitions 1000 --records 50000 --rate 5000 --with-machine {{ARGS}}
-    cargo run --profile dist -- perf latency --topic lat --records 2000 --acks 1 {{ARGS}}
-    cargo run --profile dist -- perf latency --topic lat --records 2000 --with-machine {{ARGS}}
+    cargo run --release -- perf machine
+    cargo run --release -- perf connections --idle 1000 {{ARGS}}
+    cargo run --release -- perf connections --long-poll 1000 {{ARGS}}
+    cargo run --release -- perf produce --partitions 6 --topic b100 --records 20000000 --with-machine {{ARGS}}
+    cargo run --release -- perf produce --partitions 6 --topic b1k --records 2000000 --record-size 1024 --with-machine {{ARGS}}
+    cargo run --release -- perf consume --partitions 6 --topic b100 --rounds 3 {{ARGS}}
+    cargo run --release -- perf consume --partitions 6 --topic b1k --rounds 3 {{ARGS}}
+    cargo run --release -- perf latency --topic lat --records 1000000 --in-flight 256 --with-machine {{ARGS}}
+    cargo run --release -- perf latency --topic spread --partitions 1000 --records 50000 --rate 5000 --with-machine {{ARGS}}
+    cargo run --release -- perf latency --topic lat --records 2000 --acks 1 {{ARGS}}
+    cargo run --release -- perf latency --topic lat --records 2000 --with-machine {{ARGS}}
 
 # Apache Kafka and this broker under the same load, as a table; KLAMM_COMPARE_SCALE=0.1 for a short run
 compare-kafka:

@@ -4,7 +4,7 @@
 # On a small machine the generator competes for the cores, so rates say little. The figure is the CPU time of the broker's
 # busiest thread, which would limit it if each thread had a core.
 #
-#   KLAMM_BINARY           the broker, instead of a new build with the profile dist
+#   KLAMM_BINARY           the broker, instead of a new release build
 #   KLAMM_COMPARE_ROUNDS   how often each load is measured; a cell is the rounds' median
 # shellcheck disable=SC2034 # The sourced file reads these variables.
 set -euo pipefail

@@ -13,7 +13,7 @@
 #   KLAMM_COMPARE_ROUNDS   how often each load is measured; a cell is the rounds' median
 #   KLAMM_COMPARE_LOADS    which of those in kafka-loads.sh
 #   KLAMM_COMPARE_SYSTEMS  which of: klamm kafka (the default), klamm-os klamm-buffered kafka-flush klamm-earlier
-#   KLAMM_BINARY           Klamm's binary, instead of a new build with the profile dist
+#   KLAMM_BINARY           Klamm's binary, instead of a new release build
 #   KLAMM_EARLIER_BINARY   the binary of klamm-earlier, to compare two builds
 #   KLAMM_KAFKA_LOAD       the binary of benches/kafka-load, instead of a new build
 #   KLAMM_COMPARE_DIR      where data goes, by default under the target directory; not a memory file system

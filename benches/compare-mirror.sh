@@ -7,7 +7,7 @@
 #
 # It needs a JDK 17 and Maven, which brings Kafka to the user's cache directory.
 #
-#   KLAMM_BINARY           Klamm's binary, instead of a new build with the profile dist
+#   KLAMM_BINARY           Klamm's binary, instead of a new release build
 #   KLAMM_COMPARE_SCALE    a factor for the count of records
 #   KLAMM_COMPARE_ROUNDS   how often each load is copied; a cell is the median
 #   KLAMM_COMPARE_DIR      where data goes, by default under the target directory; not a memory file system

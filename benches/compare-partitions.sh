@@ -4,7 +4,7 @@
 #
 #   benches/compare-partitions.sh [idle] [written] [failover] [join]      these stages, or all
 #
-#   KLAMM_BINARY           Klamm's binary, instead of a new build with the profile dist
+#   KLAMM_BINARY           Klamm's binary, instead of a new release build
 #   KLAMM_COMPARE_SCALE    a factor for the numbers of partitions, and for the data that moves to a fourth node
 #   KLAMM_COMPARE_ROUNDS   how often each system is measured; a cell is the median of all its values
 #   KLAMM_COMPARE_SYSTEMS  which of: klamm kafka

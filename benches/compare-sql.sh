@@ -70,16 +70,16 @@ scan() {
 }
 
 python=$(tests/sql/duckdb/install.sh)
-[ -n "${KLAMM_BINARY:-}" ] || cargo build --profile dist --bin klamm >&2
-[ -n "${KLAMM_SQL:-}" ] || cargo build --profile dist --package klamm-sql >&2
-klamm=${KLAMM_BINARY:-$target/dist/klamm}
+[ -n "${KLAMM_BINARY:-}" ] || cargo build --release --bin klamm >&2
+[ -n "${KLAMM_SQL:-}" ] || cargo build --release --package klamm-sql >&2
+klamm=${KLAMM_BINARY:-$target/release/klamm}
 mkdir -p "$dir"
 work=$(mktemp -d "$dir/run.XXXXXX")
 trap 'stop ${klamm_pid:-}; rm -rf "$work"' EXIT
 load_average=$(cut -d ' ' -f 1 /proc/loadavg)
 KLAMM__GROUPS__INITIAL_REBALANCE_DELAY_MS=0 start_klamm "$klamm" "$work/broker"
 unset KLAMM_CLIENT_PROFILE
-export KLAMM_SQL=${KLAMM_SQL:-$target/dist/klamm-sql} KLAMM_BOOTSTRAP=$klamm_native KLAMM_REGISTRY=$klamm_http
+export KLAMM_SQL=${KLAMM_SQL:-$target/release/klamm-sql} KLAMM_BOOTSTRAP=$klamm_native KLAMM_REGISTRY=$klamm_http
 
 fill requests "$(requests "$records")"
 sync "$work/requests.json"

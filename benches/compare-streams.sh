@@ -21,7 +21,7 @@ repetitions=5
 customers=100000
 large_rows=$(scaled 1048576)
 jars=$(cached examples examples/support/pom.xml)
-jobs=${KLAMM_STREAM_JOBS:-$target/dist/examples/stream-jobs}
+jobs=${KLAMM_STREAM_JOBS:-$target/release/examples/stream-jobs}
 
 copy_jars() {
     mvn -q -B -f examples/support/pom.xml dependency:copy-dependencies -DoutputDirectory="$1"
@@ -119,7 +119,7 @@ run_system() {
 
 prepare
 trap 'stop ${job_pid:-} "${brokers[@]}"; rm -rf "$work"' EXIT
-[ -n "${KLAMM_STREAM_JOBS:-}" ] || cargo build --profile dist --package klamm-streams --example stream-jobs >&2
+[ -n "${KLAMM_STREAM_JOBS:-}" ] || cargo build --release --package klamm-streams --example stream-jobs >&2
 fill_once "$jars" copy_jars >&2
 javac -Xlint:all,-path -Werror -cp "$jars/*" -d "$work/classes" benches/stream-jobs/Jobs.java
 run_rounds "$rounds"

@@ -7,7 +7,7 @@
 #
 # It needs a JDK 17 and Maven, which brings Kafka to the user's cache directory.
 #
-#   KLAMM_BINARY           Klamm's binary, instead of a new build with the profile dist
+#   KLAMM_BINARY           Klamm's binary, instead of a new release build
 #   KLAMM_COMPARE_SCALE    a factor for the counts of records and kills, and for durations
 #   KLAMM_COMPARE_ROUNDS   how often each system is started and loaded; a cell is the median of all its values
 #   KLAMM_COMPARE_SYSTEMS  which of: klamm kafka klamm-os

@@ -31,9 +31,9 @@ updates() {
 }
 
 $postgresql install
-[ -n "${KLAMM_BINARY:-}" ] || cargo build --profile dist --bin klamm >&2
-[ -n "${KLAMM_SQL:-}" ] || cargo build --profile dist --package klamm-sql >&2
-export KLAMM=${KLAMM_BINARY:-$target/dist/klamm} KLAMM_SQL=${KLAMM_SQL:-$target/dist/klamm-sql}
+[ -n "${KLAMM_BINARY:-}" ] || cargo build --release --bin klamm >&2
+[ -n "${KLAMM_SQL:-}" ] || cargo build --release --package klamm-sql >&2
+export KLAMM=${KLAMM_BINARY:-$target/release/klamm} KLAMM_SQL=${KLAMM_SQL:-$target/release/klamm-sql}
 work=$(mktemp -d)
 trap 'stop ${writer:-} ${worker:-} ${database:-}; stop ${klamm_pid:-}; rm -rf "$work"' EXIT
 # As root, PostgreSQL runs as another user.

@@ -54,8 +54,8 @@ connections() {
     result 'new connections/s' $connection_rate $count "$(($(now_ms) - begin))e-3"
 }
 
-klamm=${KLAMM_BINARY:-$target/dist/klamm}
-[ -n "${KLAMM_BINARY:-}" ] || cargo build --profile dist --bin klamm >&2
+klamm=${KLAMM_BINARY:-$target/release/klamm}
+[ -n "${KLAMM_BINARY:-}" ] || cargo build --release --bin klamm >&2
 load=${KLAMM_KAFKA_LOAD:-$(cargo bench -p klamm-kafka-load --no-run 2>&1 | sed -n 's/.*Executable.*(\(.*\))$/\1/p')}
 [ -x "$load" ] || {
     say 'kafka_load could not be built: cargo bench -p klamm-kafka-load --no-run says why'

@@ -17,8 +17,8 @@ median() {
     sort -n "$1" | sed -n "$(((rounds + 1) / 2))p"
 }
 
-klamm=${KLAMM_BINARY:-$target/dist/klamm}
-[ -n "${KLAMM_BINARY:-}" ] || cargo build --profile dist --bin klamm >&2
+klamm=${KLAMM_BINARY:-$target/release/klamm}
+[ -n "${KLAMM_BINARY:-}" ] || cargo build --release --bin klamm >&2
 work=$(mktemp -d "$target/scrub.XXXXXX")
 trap 'stop "${klamm_pid:-}"; rm -rf "$work"' EXIT
 start_klamm "$klamm" "$work"

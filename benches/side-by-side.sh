@@ -35,8 +35,8 @@ prepare() {
 
 # Builds Klamm. Sets klamm to its binary, and work to a directory for this run.
 prepare_klamm() {
-    klamm=${KLAMM_BINARY:-$target/dist/klamm}
-    [ -n "${KLAMM_BINARY:-}" ] || cargo build --profile dist --bin klamm >&2
+    klamm=${KLAMM_BINARY:-$target/release/klamm}
+    [ -n "${KLAMM_BINARY:-}" ] || cargo build --release --bin klamm >&2
     mkdir -p "$dir"
     work=$(mktemp -d "$dir/run.XXXXXX")
     trap 'stop ${generator_pid:-} "${brokers[@]}"; rm -rf "$work"' EXIT

@@ -3,7 +3,7 @@
 
     benches/strangers.py [CONNECTIONS]
 
-It prints a table in Markdown. KLAMM_BINARY names a binary instead of a new build with the profile dist. The default is 20,000
+It prints a table in Markdown. KLAMM_BINARY names a binary instead of a new release build. The default is 20,000
 connections, or as many as the limit of open files allows.
 """
 
@@ -156,8 +156,8 @@ def main():
     target = Path(os.environ.get("CARGO_TARGET_DIR", "target")).resolve()
     klamm = os.environ.get("KLAMM_BINARY")
     if not klamm:
-        subprocess.run(["cargo", "build", "--profile", "dist", "--bin", "klamm"], check=True)
-        klamm = target / "dist/klamm"
+        subprocess.run(["cargo", "build", "--release", "--bin", "klamm"], check=True)
+        klamm = target / "release/klamm"
     _, files_max = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
     connections = int(sys.argv[1]) if sys.argv[1:] else min(20_000, files_max - SPARE_FILES)

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Packs the binaries, the config, systemd units, shell completions, manual pages and the documentation:
 #
-#   packaging/build.sh [DIRECTORY [KLAMM [KLAMM_SQL]]]     default: target/package, and new builds with the profile dist
+#   packaging/build.sh [DIRECTORY [KLAMM [KLAMM_SQL]]]     default: target/package, and new release builds
 #
 # makes klamm-VERSION-MACHINE.tar.gz and, where there is dpkg, klamm_VERSION_ARCHITECTURE.deb. For another machine's
 # binaries, release.sh sets KLAMM_TARGET to their Rust target, and KLAMM_EMULATOR to the command that runs them.
@@ -9,11 +9,11 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 output=${1:-target/package}
-klamm=${2:-${CARGO_TARGET_DIR:-target}/dist/klamm}
-[ -n "${2:-}" ] || cargo build --profile dist --bin klamm
-klamm_sql=${3:-${CARGO_TARGET_DIR:-target}/dist/klamm-sql}
+klamm=${2:-${CARGO_TARGET_DIR:-target}/release/klamm}
+[ -n "${2:-}" ] || cargo build --release --bin klamm
+klamm_sql=${3:-${CARGO_TARGET_DIR:-target}/release/klamm-sql}
 # Built separately, or the broker's dependencies would get the features that DataFusion turns on.
-[ -n "${3:-}" ] || cargo build --profile dist --package klamm-sql
+[ -n "${3:-}" ] || cargo build --release --package klamm-sql
 target=${KLAMM_TARGET:-$(rustc --print host-tuple)}
 read -ra run_klamm <<<"${KLAMM_EMULATOR:-}"
 run_klamm+=("$klamm")
@@ -27,6 +27,8 @@ mkdir -p "$output"
 root=$work/root
 install -D "$klamm" "$root/usr/bin/klamm"
 install -D "$klamm_sql" "$root/usr/bin/klamm-sql"
+# release.sh brings stripped binaries, which this machine's strip may not understand.
+[ -n "${KLAMM_TARGET:-}" ] || strip "$root"/usr/bin/*
 install -D -m 644 -t "$root/usr/lib/systemd/system" packaging/*.service
 install -D -m 644 /dev/null "$root/usr/share/bash-completion/completions/klamm"
 install -D -m 644 /dev/null "$root/usr/share/zsh/vendor-completions/_klamm"

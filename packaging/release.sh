@@ -31,7 +31,7 @@ select_machine() {
     [ "$1" = "$(uname -m)" ] || emulator="qemu-$1 -L /usr/$1-linux-gnu"
 }
 
-# check_requirements MACHINE: so that the build doesn't fail after hours.
+# check_requirements MACHINE: so that the build doesn't fail at its end.
 check_requirements() {
     [ -d "$(rustc --print target-libdir --target "$triple")" ] || fail "run this first: rustup target add $triple"
     ! $only_wheel || return 0
@@ -49,13 +49,17 @@ build_wheel() (
         --compression-level 9 --out "$output"
 )
 
+# build_packages MACHINE: they get the wheel's klamm, so that all files of a release have the same binary.
 build_packages() {
-    local package
-    # Built separately, or the broker's dependencies would get the features that DataFusion turns on.
-    for package in klamm klamm-sql; do
-        cargo zigbuild --locked --profile dist --package $package --target "$triple.$glibc" --target-dir "$target_dir"
-    done
-    KLAMM_TARGET=$triple KLAMM_EMULATOR=$emulator packaging/build.sh "$output" "$target_dir/$triple"/dist/{klamm,klamm-sql}
+    local unpacked=$target_dir/$triple/wheel klamm
+    rm -rf "$unpacked"
+    python3 -m zipfile --extract "$output"/klamm-*_"$1".whl "$unpacked"
+    klamm=$(echo "$unpacked"/klamm-*.data/scripts/klamm)
+    chmod +x "$klamm"
+    cargo-zigbuild rustc --locked --release --package klamm-sql --bin klamm-sql --target "$triple.$glibc" \
+        --target-dir "$target_dir" -- -C strip=symbols
+    KLAMM_TARGET=$triple KLAMM_EMULATOR=$emulator \
+        packaging/build.sh "$output" "$klamm" "$target_dir/$triple/release/klamm-sql"
 }
 
 only_wheel=false machines=()
@@ -86,7 +90,7 @@ rm -rf "$output"
 for machine in "${machines[@]}"; do
     select_machine "$machine"
     build_wheel
-    $only_wheel || build_packages
+    $only_wheel || build_packages "$machine"
 done
 cd "$output"
 sha256sum -- klamm* | tee SHA256SUMS

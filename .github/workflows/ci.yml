@@ -69,14 +69,15 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
-      - run: cargo build --locked --profile dist --bin klamm
-      - run: cargo build --locked --profile dist --package klamm-sql
-      - run: target/dist/klamm dev -- target/dist/klamm topic create greetings
+      - run: cargo build --locked --release --bin klamm
+      - run: cargo build --locked --release --package klamm-sql
+      - run: target/release/klamm dev -- target/release/klamm topic create greetings
       - name: Pack the binaries
         run: |
           name=klamm-${GITHUB_REF_NAME#v}-macos-$(uname -m)
           mkdir "$name"
-          cp -R target/dist/{klamm,klamm-sql} LICENSE README.md config docs "$name"
+          cp -R target/release/{klamm,klamm-sql} LICENSE README.md config docs "$name"
+          strip "$name"/klamm{,-sql}
           packaging/licenses.py "$(rustc --print host-tuple)" klamm klamm-sql >"$name/THIRD-PARTY-LICENSES"
           tar -czf "$name.tar.gz" "$name"
           shasum -a 256 "$name.tar.gz" >SHA256SUMS

@@ -18,9 +18,9 @@ copy_jars() {
 jars=$(cached flink benches/nexmark/pom.xml)
 fill_once "$jars" copy_jars
 python=$(tests/sql/duckdb/install.sh)
-[ -n "${KLAMM_BINARY:-}" ] || cargo build --profile dist --bin klamm >&2
-[ -n "${KLAMM_SQL:-}" ] || cargo build --profile dist --package klamm-sql >&2
-export KLAMM=${KLAMM_BINARY:-$target/dist/klamm} KLAMM_SQL=${KLAMM_SQL:-$target/dist/klamm-sql}
+[ -n "${KLAMM_BINARY:-}" ] || cargo build --release --bin klamm >&2
+[ -n "${KLAMM_SQL:-}" ] || cargo build --release --package klamm-sql >&2
+export KLAMM=${KLAMM_BINARY:-$target/release/klamm} KLAMM_SQL=${KLAMM_SQL:-$target/release/klamm-sql}
 mkdir -p "$dir"
 work=$(mktemp -d "$dir/run.XXXXXX")
 trap 'stop ${klamm_pid:-}; rm -rf "$work"' EXIT

@@ -5,7 +5,7 @@
 
 It prints tables in Markdown, and its progress to stderr. It needs Linux, and for Apicurio Java 17 and Maven.
 
-    KLAMM_BINARY         the broker; by default it is built with the profile dist
+    KLAMM_BINARY         the broker; by default a new release build
     KLAMM_COMPARE_SCALE  a factor for the counts of schemas, partitions and records
     KLAMM_COMPARE_DIR    where data goes, by default under the target directory; not a memory file system
 """
@@ -43,8 +43,8 @@ class Setup:
 
 
 def build():
-    subprocess.run(["cargo", "build", "--profile", "dist", "--bin", "klamm"], cwd=ROOT, check=True)
-    return str(TARGET / "dist/klamm")
+    subprocess.run(["cargo", "build", "--release", "--bin", "klamm"], cwd=ROOT, check=True)
+    return str(TARGET / "release/klamm")
 
 
 def main():

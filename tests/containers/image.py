@@ -15,8 +15,8 @@ BASE_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 CARGO = """#!/bin/sh -e
 [ "$1" = build ] || exec echo '{"packages": []}'
-profile=$(echo "$*" | sed 's/.*--profile \\([a-z]*\\).*/\\1/')
-grep -qxF "[profile.$profile]" Cargo.toml
+profile=debug
+case $* in *--release*) profile=release ;; esac
 case $* in
 *klamm-sql) install -D /bin/echo "target/$profile/klamm-sql" ;;
 *) install -D "$KLAMM_BINARY" "target/$profile/klamm" ;;

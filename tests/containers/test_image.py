@@ -29,7 +29,7 @@ def test_the_build_is_locked_and_has_a_compiler_that_is_new_enough():
         return [int(number) for number in re.search(r"(\d+)\.(\d+)", text).groups()]
 
     assert version(instructions()[0][1]) >= version(WORKSPACE["package"]["rust-version"])
-    assert any("cargo build --locked --profile dist " in text for _, text in instructions())
+    assert any("cargo build --locked --release " in text for _, text in instructions())
 
 
 def test_the_context_has_what_cargo_reads_and_no_keys_or_data():
