@@ -3,9 +3,13 @@
 default:
     @just --list
 
-# Format, lints and tests, as CI runs them
+# The gate: format, lints, and the quick tests of every part
 check:
     .ci/run
+
+# The checks that take longer, all or by subject; `just full --help` lists the subjects
+full *SUBJECTS:
+    .ci/full {{SUBJECTS}}
 
 # Format, links, and the lints and unit tests of the crates that have changed since COMMIT
 quick COMMIT='HEAD':
@@ -197,7 +201,7 @@ containers *ARGS:
 console *ARGS:
     tests/console/run.sh {{ARGS}}
 
-# The README's quick start, the tutorials and the packages; build klamm-sql with --release first
+# The README's first command, and the archive and the .deb outside the checkout
 smoke:
     .ci/smoke
 

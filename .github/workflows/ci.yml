@@ -1,4 +1,5 @@
-# Runs the gate on every change. For a tag, it then builds the release's files as artifacts of the run. It publishes nothing.
+# Runs the gate on every change, and the full checks every night and for a tag. For a tag, it then builds the release's
+# files as artifacts of the run. It publishes nothing.
 name: CI
 
 on:
@@ -6,21 +7,31 @@ on:
     branches: [main]
     tags: ["v*"]
   pull_request:
+  schedule:
+    - cron: "17 2 * * *"
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 env:
   RUSTUP_TOOLCHAIN: 1.95.0
 
 jobs:
-  gate:
+  checks:
+    name: .ci/${{ matrix.command }}
+    strategy:
+      fail-fast: false
+      matrix:
+        command: >-
+          ${{ fromJSON((github.event_name == 'schedule' || github.ref_type == 'tag')
+            && '["run", "full clients java", "full upgrades interfaces", "full examples containers packages", "full searches"]'
+            || '["run"]') }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 150
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v5
         with:
@@ -37,14 +48,26 @@ jobs:
         with:
           python-version: "3.11"
       - uses: mamba-org/setup-micromamba@v2
-      - name: Run the gate as root, which the tests of disks and containers need
+      - name: Cache the compiled dependencies
+        uses: Swatinem/rust-cache@v2
+      - name: Cache the third-party tools, and the dependencies of klamm-sql
+        uses: actions/cache@v4
+        with:
+          path: ~/.cache/klamm
+          key: >-
+            tools ${{ matrix.command }} ${{ env.RUSTUP_TOOLCHAIN }}
+            ${{ hashFiles('Cargo.lock', '.ci/tool', '**/requirements.txt', '**/package-lock.json', '**/pom.xml', '**/go.sum') }}
+      - name: Run the checks as root, which the tests of disks and containers need
         run: |
           sudo apt-get update
-          sudo env "PATH=$PATH" "RUSTUP_HOME=$HOME/.rustup" "RUSTUP_TOOLCHAIN=$RUSTUP_TOOLCHAIN" .ci/run
+          sudo env "PATH=$PATH" "RUSTUP_HOME=$HOME/.rustup" "RUSTUP_TOOLCHAIN=$RUSTUP_TOOLCHAIN" \
+            "CARGO_HOME=$HOME/.cargo" "XDG_CACHE_HOME=$HOME/.cache" .ci/${{ matrix.command }}
+      - name: Let the caches read what root has written
+        run: sudo chown -R "$USER" target ~/.cargo ~/.cache/klamm
 
   linux:
     if: github.ref_type == 'tag'
-    needs: gate
+    needs: checks
     strategy:
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
@@ -61,7 +84,7 @@ jobs:
 
   macos:
     if: github.ref_type == 'tag'
-    needs: gate
+    needs: checks
     strategy:
       matrix:
         runner: [macos-15, macos-15-intel]
@@ -90,7 +113,7 @@ jobs:
 
   image:
     if: github.ref_type == 'tag'
-    needs: gate
+    needs: checks
     strategy:
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]

@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Downloads the programs that the ignored tests of connectors run against, into the cache. Each test would do that at
+# Downloads the servers that the ignored tests of connectors run against, into the cache. Each test would do that at
 # its first use; this takes it out of the tests' time. With the argument "check" it only says what the machine lacks.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-# shellcheck source=tests/kafka/apache.sh
-. tests/kafka/apache.sh
+# shellcheck source=tests/kafka/cache.sh
+. tests/kafka/cache.sh
 
-if reason=$(java_lacks || python_lacks || lacks javac mvn micromamba apt-get dpkg logger); then
+if reason=$(python_lacks || lacks micromamba apt-get dpkg logger); then
     echo "$reason"
     exit 1
 fi
@@ -16,7 +16,6 @@ fi
 if debian_lacks postgresql >/dev/null && [ "$EUID" = 0 ]; then
     apt-get -qq update
 fi
-bring_kafka
-for script in servers/postgresql.sh servers/rsyslog.sh servers/minio.sh debezium/debezium.sh; do
-    "tests/connect/$script" install
+for server in postgresql rsyslog minio; do
+    "tests/connect/servers/$server.sh" install
 done

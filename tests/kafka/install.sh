@@ -5,6 +5,8 @@
 #
 # It leaves out a language whose toolchain is missing, and a Debian package that apt doesn't offer. tools.sh reports
 # their checks as skipped. Any other error, such as a program in libraries/ that doesn't compile, is a failure.
+#
+# With the argument "quick" it installs only what the gate needs: Python's libraries and Debian's packages.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 . tests/kafka/apache.sh
@@ -36,12 +38,14 @@ unless() {
     fi
 }
 
-unless java_lacks "Kafka's own tools" bring_kafka
-unless java_lacks "Kafka's newest tools" with_newest_kafka true
-unless node_lacks 'libraries of Node.js' fill_once "$node_dir" install_npm $libraries
 unless python_lacks 'libraries of Python' fill_once "$python_dir" install_python
-unless go_lacks 'libraries of Go' fill_once "$go_dir" build_go
-unless rust_lacks 'libraries of Rust' fill_once "$rust_dir" build_rust
+if [ "${1:-}" != quick ]; then
+    unless java_lacks "Kafka's own tools" bring_kafka
+    unless java_lacks "Kafka's newest tools" with_newest_kafka true
+    unless node_lacks 'libraries of Node.js' fill_once "$node_dir" install_npm $libraries
+    unless go_lacks 'libraries of Go' fill_once "$go_dir" build_go
+    unless rust_lacks 'libraries of Rust' fill_once "$rust_dir" build_rust
+fi
 
 # A new machine has no package lists, or old ones. Only root can update them.
 if lacks $debian_packages >/dev/null && command -v apt-get >/dev/null && [ "$(id -u)" = 0 ]; then

@@ -118,7 +118,7 @@ all_batches_are() {
 
 tests/kafka/install.sh
 klamm=${KLAMM_BINARY:-$target/debug/klamm}
-[ -n "${KLAMM_BINARY:-}" ] || cargo build
+[ -n "${KLAMM_BINARY:-}" ] || cargo build --package klamm --package klamm-harness
 
 # Lines that a text tool could spoil: empty, with spaces around, not ASCII, longer than a buffer.
 {

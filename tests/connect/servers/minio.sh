@@ -17,10 +17,10 @@ install_server() {
     install_conda "$1" "minio-server=$version"
 }
 
-libraries=(minio==7.2.20 pyarrow==27.0.0 fastavro==1.14.0 cramjam==2.15.1 backports.zstd\;python_version\<\"3.14\")
-readers=$(echo "$(python3 -VV) ${libraries[*]}" | cached bucket-readers -)
+requirements=tests/connect/servers/requirements.txt
+readers=$(python3 -VV | cached bucket-readers - $requirements)
 install_readers() {
-    python3 -m venv "$1" && "$1/bin/pip" install --no-compile "${libraries[@]}"
+    python3 -m venv "$1" && "$1/bin/pip" install --no-compile -r $requirements
 }
 
 export MINIO_ROOT_USER=klamm MINIO_ROOT_PASSWORD=klamm-secret
