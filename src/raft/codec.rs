@@ -2,7 +2,7 @@
 //! be added.
 
 use std::collections::BTreeMap;
-use std::io::{Read, Write};
+use std::io::{BufRead, Write};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -12,9 +12,6 @@ use serde::{Deserialize, Serialize};
 use super::RaftError;
 use klamm_engine::metadata::voters::Voters;
 use klamm_engine::metadata::{MetadataCommand, ProposalId};
-
-/// The deepest nesting that is accepted. Metadata has only a few levels.
-const DEPTH_MAX: usize = 32;
 
 /// The content of a log entry: proposals that were written together.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -73,10 +70,8 @@ pub(super) fn write(to: &mut dyn Write, value: &impl Serialize) -> Result<(), St
     rmp_serde::encode::write_named(to, value).map_err(|error| error.to_string())
 }
 
-pub(super) fn read<T: DeserializeOwned>(from: &mut dyn Read) -> Result<T, String> {
-    let mut decoder = rmp_serde::Deserializer::new(from);
-    decoder.set_max_depth(DEPTH_MAX);
-    T::deserialize(&mut decoder).map_err(|error| error.to_string())
+pub(super) fn read<T: DeserializeOwned>(from: &mut dyn BufRead) -> Result<T, String> {
+    klamm_wire::msgpack::read(from).map_err(|error| error.to_string())
 }
 
 /// Decodes the commands of a proposal. Fails if one needs a later metadata version than

@@ -65,13 +65,13 @@ impl Snapshots {
             self.remove_all_but(None)?;
             return Ok(Snapshot::default());
         };
-        let mut reader = ChunkReader {
+        let reader = ChunkReader {
             tree: &self.tree,
             current,
             next: 0,
             chunk: io::Cursor::new(Vec::new()),
         };
-        let image = codec::read(&mut reader)
+        let image = codec::read(&mut io::BufReader::new(reader))
             .map_err(|error| RaftError::Damaged(format!("the snapshot can't be read: {error}")))?;
         self.remove_all_but(Some(current.generation))?;
         Ok(Snapshot {

@@ -76,5 +76,5 @@ impl Shares {
 }
 
 fn decode<T: DeserializeOwned>(body: &Bytes) -> Result<T, String> {
-    rmp_serde::from_slice(body).map_err(|it| it.to_string())
+    klamm_wire::msgpack::read(&mut &body[..]).map_err(|error| error.to_string())
 }

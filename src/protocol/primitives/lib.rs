@@ -3,4 +3,5 @@
 pub mod consumer_protocol;
 pub mod fields;
 pub mod flexible;
+pub mod msgpack;
 pub mod varint;
