@@ -3,9 +3,14 @@
 //! All handlers have the same signature: `answer(part, request, session)`. The table below names the part of the
 //! [`ApiContext`] in parentheses; a handler without one gets all of it. The exception is [`produce`](crate::produce),
 //! because the connection sends the batches of several requests together.
+//!
+//! A future is compiled in each crate that polls it, and is as large as the largest future inside it. So all handlers but
+//! Fetch's are boxed here, by functions that aren't `async` themselves.
 
+use std::future::ready;
 use std::time::Duration;
 
+use futures_util::future::LocalBoxFuture;
 use tokio::time::timeout;
 
 use super::refusals::{lacks_refusal, refused};
@@ -39,21 +44,14 @@ pub async fn answer(
         return records::fetch::answer(&context.replicas, request, session, &budget.records).await;
     }
     if let Request::ShareFetch(request) = request {
-        return Box::pin(queues::share_fetch::answer(
-            &context.coordinators,
-            request,
-            session,
-            &budget.records,
-        ))
-        .await;
+        return share_fetch(context, request, session, budget).await;
     }
     let mut hold = ResponseHold {
         permit: session.limits.acquire_response().await,
         lease: budget.lease_for(&context.cluster, &request).await,
         ..Default::default()
     };
-    // Without the box, each Fetch and each request that waits for a permit would have room for the largest handler.
-    let mut handled = Box::pin(handle(context, request, session));
+    let mut handled = handle(context, request, session);
     if hold.lease.is_some() {
         // It keeps its permit, since it must not wait for its client while it has a lease.
         let response = handled.await;
@@ -70,6 +68,21 @@ pub async fn answer(
     Answer { response, hold }
 }
 
+fn share_fetch<'a>(
+    context: &'a ApiContext,
+    request: klamm_protocol::share_fetch::Request,
+    session: &'a Session,
+    budget: &'a ResponseBudget,
+) -> LocalBoxFuture<'a, Answer> {
+    let (coordinators, memory) = (&context.coordinators, &budget.records);
+    Box::pin(queues::share_fetch::answer(
+        coordinators,
+        request,
+        session,
+        memory,
+    ))
+}
+
 macro_rules! handlers {
     ($($(#[$cfg:meta])? $request:ident => $subject:ident::$handler:ident $(($part:ident))?,)*) => {
         $($(#[$cfg])? const _: () = assert!(
@@ -77,15 +90,15 @@ macro_rules! handlers {
             concat!(stringify!($request), " needs a right on the cluster, and so an arm in refusals.rs")
         );)*
 
-        async fn handle(context: &ApiContext, request: Request, session: &Session) -> Response {
+        fn handle<'a>(context: &'a ApiContext, request: Request, session: &'a Session) -> LocalBoxFuture<'a, Response> {
             if let Needs::Cluster(operation) = request.key().needs() {
                 if let Err(refusal) = session.require(operation, Resource::CLUSTER) {
-                    return refused(request, refusal);
+                    return Box::pin(ready(refused(request, refusal)));
                 }
             }
             match request {
                 $($(#[$cfg])? Request::$request(request) => {
-                    $subject::$handler::answer(&context$(.$part)?, request, session).await.into()
+                    Box::pin(async move { $subject::$handler::answer(&context$(.$part)?, request, session).await.into() })
                 })*
                 Request::Fetch(_) | Request::ShareFetch(_) | Request::Produce(_) => unreachable!("they have handlers of their own"),
                 Request::SaslHandshake(_) | Request::SaslAuthenticate(_) | Request::ActAs(_) => {
