@@ -13,7 +13,7 @@ use crate::service::Services;
 use klamm_engine::coordinator::Location;
 use klamm_engine::group::{Answer, GroupShard, NamedTopic, Request};
 use klamm_engine::metadata::MetadataImage;
-use klamm_model::{ErrorCode, TopicId};
+use klamm_model::{Collect, ErrorCode, TopicId};
 
 // For programs written against 0.2.0.
 #[doc(hidden)]
@@ -99,7 +99,7 @@ impl GroupCoordinators {
             _ => None,
         });
         let known = known.flatten();
-        known.filter(is_missing).collect()
+        known.filter(is_missing).collect_set()
     }
 }
 
@@ -120,7 +120,7 @@ pub async fn forget_deleted_topics(groups: GroupCoordinators, stopping: Cancella
                 let image = images.borrow_and_update().clone();
                 let gone = image.topics_changed_since(&known).filter(|delta| delta.after.is_none());
                 let gone = gone.filter_map(|delta| delta.before);
-                let gone = gone.map(|topic| (topic.name.clone().into(), topic.id)).collect();
+                let gone = gone.map(|topic| (topic.name.clone().into(), topic.id)).collect_set();
                 known = image;
                 groups.remove_offsets(gone).await;
             }

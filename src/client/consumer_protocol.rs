@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use klamm_model::Collect;
 use klamm_wire::consumer_protocol::{self as wire, NamedPartitions, VERSION};
 
 use super::TopicPartition;
@@ -36,7 +37,7 @@ impl Subscription {
     pub fn decode(bytes: &[u8]) -> Option<Subscription> {
         let sent = wire::Subscription::decode(bytes)?;
         Some(Subscription {
-            topics: sent.topics.into_iter().map(Arc::from).collect(),
+            topics: sent.topics.into_iter().map(Arc::from).collect_set(),
             owned: to_set(sent.owned),
             generation: sent.generation,
         })

@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::admin::only_result;
 use super::coordinator::{Coordinator, has_moved, refused};
 use super::{Admin, ClientError};
-use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, Offset};
+use klamm_model::{BrokerId, Collect, ErrorCode, LeaderEpoch, Offset};
 use klamm_protocol::offset_commit::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use klamm_protocol::{
     Api, consumer_group_describe, delete_groups, describe_groups, list_groups, offset_commit,
@@ -153,7 +153,7 @@ impl Admin {
             let offsets = committed_offsets(&id, alone).ok()?;
             Some((id, offsets))
         });
-        Ok(answered.collect())
+        Ok(answered.collect_map())
     }
 
     /// A group's state and members. A missing group is `Dead`, with the error code GROUP_ID_NOT_FOUND.

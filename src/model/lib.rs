@@ -17,6 +17,7 @@ macro_rules! display_inner {
 mod acl;
 mod authentication;
 mod backoff;
+mod collect;
 mod credential;
 mod error_code;
 mod ids;
@@ -45,6 +46,7 @@ pub use acl::{
 };
 pub use authentication::Authentication;
 pub use backoff::Backoff;
+pub use collect::Collect;
 pub use credential::{SCRAM_ITERATIONS, ScramCredential, ScramMechanism, TokenKey};
 pub use error_code::ErrorCode;
 pub use ids::{

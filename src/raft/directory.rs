@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use super::RaftError;
 use super::codec::{decode, encode};
 use super::log::has_entries_or_votes;
-use klamm_model::{DirectoryId, lock};
+use klamm_model::{Collect, DirectoryId, lock};
 use klamm_storage::meta::{MetaBatch, MetaTree};
 
 const KEY_DIRECTORY: &[u8] = b"d";
@@ -70,7 +70,7 @@ impl Directory {
         voters: &HashSet<NodeId>,
         role: Role,
     ) -> Result<Directory, RaftError> {
-        let configured: BTreeSet<NodeId> = voters.iter().copied().collect();
+        let configured = voters.iter().copied().collect_set();
         let stored = tree.get(KEY_DIRECTORY)?;
         let mut record = match stored {
             Some(bytes) => decode::<Record>("the record of the voters", &bytes)?,

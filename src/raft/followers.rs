@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 
 use async_raft::NodeId;
-use klamm_model::lock;
+use klamm_model::{Collect, lock};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -34,7 +34,7 @@ impl Followers {
     /// Forgets all that is known, and tracks these voters from now on.
     pub fn reset(&self, others: impl IntoIterator<Item = NodeId>) {
         let unknown = others.into_iter().map(|voter| (voter, Follower::default()));
-        lock(&self.inner).followers = unknown.collect();
+        lock(&self.inner).followers = unknown.collect_map();
     }
 
     /// Records that a voter has answered, as a follower, a request from the time `sent`.

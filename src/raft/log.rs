@@ -20,7 +20,7 @@ use super::RaftError;
 use super::codec::{LogBatch, decode, encode};
 use super::progress::Progress;
 use klamm_engine::metadata::voters::Voters;
-use klamm_model::lock;
+use klamm_model::{Collect, lock};
 use klamm_storage::meta::{MetaBatch, MetaError, MetaTree};
 
 mod parts;
@@ -278,7 +278,7 @@ impl Log {
         *self.inner() = Inner {
             bytes: bytes_of(added.values()),
             entries: added,
-            voters: entries.iter().filter_map(voters_of).collect(),
+            voters: entries.iter().filter_map(voters_of).collect_map(),
             cut,
             hard_state: hard_state.clone(),
         };

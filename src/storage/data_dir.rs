@@ -43,7 +43,7 @@ use super::journal::{Journal, JournaledFs};
 use super::log::Shutdown;
 use super::log_marker::{LogLocation, LogMarker};
 use super::meta::{MetaError, MetaStore};
-use klamm_model::{Incarnation, PartitionId};
+use klamm_model::{Collect, Incarnation, PartitionId};
 
 pub use checked::CheckedFile;
 pub use error::DataDirError;
@@ -176,7 +176,7 @@ impl DataDir {
     /// The partitions whose log or marker exists, ascending.
     pub fn known_logs(&self) -> Result<BTreeSet<PartitionId>, DataDirError> {
         let marked = self.partitions_in(MARKERS_DIR)?;
-        Ok(self.logs()?.union(&marked).copied().collect())
+        Ok(self.logs()?.union(&marked).copied().collect_set())
     }
 
     /// The partitions whose marker exists but whose log is missing or empty, ascending.
@@ -198,7 +198,7 @@ impl DataDir {
         let own = shares.next().unwrap_or_default();
         std::thread::scope(|scope| {
             let threads = Vec::from_iter(shares.map(|ids| scope.spawn(|| lost_among(ids))));
-            let mut lost = BTreeSet::from_iter(lost_among(own)?);
+            let mut lost = lost_among(own)?.into_iter().collect_set();
             for thread in threads {
                 lost.extend(thread.join().unwrap_or_else(|panic| resume_unwind(panic))?);
             }
@@ -208,7 +208,7 @@ impl DataDir {
 
     fn partitions_in(&self, dir: &str) -> Result<BTreeSet<PartitionId>, DataDirError> {
         let names = self.list(&self.path.join(dir))?;
-        Ok(names.iter().filter_map(|n| n.parse().ok()).collect())
+        Ok(names.iter().filter_map(|n| n.parse().ok()).collect_set())
     }
 
     /// The directory of the metadata store.

@@ -3,7 +3,7 @@
 mod describe;
 mod reporter;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use klamm_engine::balance::{BalanceSettings, Balancer, Cancellation, LoadReport,
 use klamm_engine::metadata::MetadataImage;
 use klamm_engine::metadata::change::{Change, Intent};
 use klamm_engine::metadata::reassign::ReplicationFactor;
-use klamm_model::{BrokerId, PartitionId, SHARE_STATE_TOPIC, Uptime, plural};
+use klamm_model::{BrokerId, Collect, PartitionId, SHARE_STATE_TOPIC, Uptime, plural};
 use klamm_protocol::peer::Kind;
 use klamm_raft::Leadership;
 
@@ -135,7 +135,7 @@ impl Balancing {
                 .map(|(id, everything)| self.report_of(id, everything)),
         )
         .await;
-        let reports: BTreeMap<_, _> = reports.into_iter().flatten().collect();
+        let reports = reports.into_iter().flatten().collect_map();
         let has_queues = image.topic_by_name(SHARE_STATE_TOPIC).is_some();
         let asked = Vec::from_iter(
             reports

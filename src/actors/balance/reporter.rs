@@ -8,7 +8,7 @@ use crate::partition::{PartitionHandle, Partitions};
 use crate::status::State;
 use klamm_engine::balance::{Disk, LoadReport, PartitionLoad};
 use klamm_engine::supervision::Role;
-use klamm_model::{PartitionId, Uptime, lock};
+use klamm_model::{Collect, PartitionId, Uptime, lock};
 
 /// A disk with less room for records is reported as completely full, since the next push may not fit.
 const ROOM_BYTES_MIN: u64 = 2 << 20;
@@ -42,7 +42,7 @@ impl LoadReporter {
     pub(super) fn awake(&self) -> BTreeSet<PartitionId> {
         let directory = self.partitions.current();
         let awake = directory.partitions().filter(|it| is_awake(it));
-        awake.map(PartitionHandle::id).collect()
+        awake.map(PartitionHandle::id).collect_set()
     }
 
     /// The partitions in which share groups have held records since the last call.

@@ -20,7 +20,7 @@ use crate::service::{OnFailure, Services};
 use crate::status::{ActorStatus, Kind, Registration, Registry};
 use klamm_engine::metadata::{MetadataImage, TopicConfig};
 use klamm_engine::supervision::Role;
-use klamm_model::{Backoff, BrokerId, LeaderEpoch, PartitionId};
+use klamm_model::{Backoff, BrokerId, Collect, LeaderEpoch, PartitionId};
 
 const RESTART_BACKOFF: Backoff = Backoff::new(Duration::from_millis(10), Duration::from_secs(2));
 
@@ -183,7 +183,7 @@ impl<C: HostedCore> CoordinatorHost<C> {
             };
             (*number, entry)
         });
-        self.coordinators.publish(entries.collect());
+        self.coordinators.publish(entries.collect_map());
     }
 
     /// Starts an actor in each slot that has none, where the partition's leader is running.

@@ -13,7 +13,7 @@ use super::actor::Inspect;
 use crate::partition::FindOffset;
 use klamm_engine::share::{Answer, Operation, Summary};
 use klamm_model::{
-    BrokerId, ErrorCode, Isolation, LeaderEpoch, Offset, PartitionId, SHARE_STATE_TOPIC,
+    BrokerId, Collect, ErrorCode, Isolation, LeaderEpoch, Offset, PartitionId, SHARE_STATE_TOPIC,
 };
 use klamm_protocol::describe_share_group_offsets::Activity;
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
@@ -121,7 +121,7 @@ impl Shares {
             .into_iter()
             .flatten()
             .flatten()
-            .collect()
+            .collect_map()
     }
 
     pub(super) async fn inspect_here(

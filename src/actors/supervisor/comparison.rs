@@ -13,7 +13,7 @@ use klamm_engine::metadata::BrokerEpoch;
 use klamm_engine::metadata::alter_partition::IsrChange;
 use klamm_engine::metadata::change::{Change, Decided, Intent};
 use klamm_engine::supervision::{Answer, Answers, Question};
-use klamm_model::{BrokerId, ErrorCode};
+use klamm_model::{BrokerId, Collect, ErrorCode};
 use klamm_protocol::peer::{CallErrorCode, Kind};
 
 /// A node that takes longer is asked again later.
@@ -35,7 +35,7 @@ impl Supervisor {
                 .map(|replies, supervisor, context| {
                     let effects = supervisor
                         .core
-                        .compared(replies.into_iter().flatten().collect());
+                        .compared(replies.into_iter().flatten().collect_map());
                     supervisor.carry_out(effects, None, context);
                 }),
         );

@@ -4,7 +4,7 @@
 //! It goes by the pointers as they were a while ago, so that readers of an earlier manifest can finish. What was garbage then
 //! stays garbage, so even a deposed leader may delete it.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::HashSet;
 use std::time::{Duration, Instant};
 
 use futures_util::{StreamExt, stream};
@@ -14,7 +14,7 @@ use super::status::Activity;
 use super::{Result, TierError, Tiers};
 use klamm_engine::metadata::remote::RemoteCommand;
 use klamm_engine::tier::{Purpose, RemoteLog};
-use klamm_model::{PartitionId, Timestamp, lock};
+use klamm_model::{Collect, PartitionId, Timestamp, lock};
 use klamm_remote::BucketError;
 
 const PARTITIONS_AT_ONCE: usize = 4;
@@ -33,7 +33,7 @@ impl Tiers {
                 self.ready().await;
             }
             let checked_at = Instant::now();
-            let sources = BTreeSet::from_iter(self.image().restore_sources());
+            let sources = self.image().restore_sources().collect_set();
             let visit = async |id: PartitionId| {
                 self.ready().await;
                 // Nothing is deleted while a restore has borrowed the topic's objects.

@@ -11,7 +11,7 @@ use klamm_engine::metadata::create_topics::NewTopic;
 use klamm_engine::metadata::internal_topics::{
     INTERNAL_TOPICS, InternalTopic, InternalTopicSettings,
 };
-use klamm_model::{ErrorCode, Refusal, TopicId};
+use klamm_model::{Collect, ErrorCode, Refusal, TopicId};
 
 /// The longest wait for the leaders of a new topic's partitions.
 const CREATION_TIMEOUT_MS: i32 = 5_000;
@@ -29,7 +29,7 @@ impl InternalTopics {
         let locks = INTERNAL_TOPICS.iter().map(|it| (it.name, Mutex::default()));
         InternalTopics {
             settings,
-            creating: locks.collect(),
+            creating: locks.collect_map(),
         }
     }
 }

@@ -1,11 +1,9 @@
 //! The responses to callers without a right on the cluster. The error is where Kafka has it, since each client looks
 //! only there: at the top, in each part of the request, or in both.
 
-use std::collections::BTreeSet;
-
 use crate::replicas::elect_leaders;
 use crate::with_error;
-use klamm_model::{ErrorCode, Refusal};
+use klamm_model::{Collect, ErrorCode, Refusal};
 use klamm_protocol::api::Needs;
 use klamm_protocol::{
     ApiKey, Request, Response, add_raft_voter, alter_client_quotas, alter_partition_reassignments,
@@ -168,7 +166,7 @@ fn altered_users(
     use alter_user_scram_credentials::{AlterUserScramCredentialsResult as Altered, Response};
     let deleted = request.deletions.into_iter().map(|it| it.name);
     let upserted = request.upsertions.into_iter().map(|it| it.name);
-    let users = BTreeSet::from_iter(deleted.chain(upserted)).into_iter();
+    let users = deleted.chain(upserted).collect_set().into_iter();
     let results = users.map(|user| with_error!(error.next(), Altered, user: user));
     Response {
         results: results.collect(),

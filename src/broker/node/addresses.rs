@@ -10,7 +10,7 @@ use klamm_actors::peer::{LinkState, PeerHandle, Peers};
 use klamm_config::Config;
 use klamm_engine::metadata::MetadataImage;
 use klamm_engine::metadata::voters::Voters;
-use klamm_model::BrokerId;
+use klamm_model::{BrokerId, Collect};
 use klamm_storage::data_dir::CheckedFile;
 
 /// The nodes' peer listeners, as `host:port`.
@@ -108,7 +108,12 @@ impl Configured {
     /// A seed that is unreachable at one of its two addresses is tried at the other.
     pub fn switch_unreachable(&mut self, peers: &Peers) {
         let is_down = |peer: &PeerHandle| !matches!(*peer.control().borrow(), LinkState::Up { .. });
-        let down = BTreeSet::from_iter(peers.all().into_iter().filter(is_down).map(|it| it.node()));
+        let down = peers
+            .all()
+            .into_iter()
+            .filter(is_down)
+            .map(|it| it.node())
+            .collect_set();
         self.bypassed = &self.bypassed ^ &down;
     }
 }

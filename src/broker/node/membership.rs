@@ -22,7 +22,7 @@ use klamm_config::{self as config, Config};
 use klamm_engine::metadata::change::Change;
 use klamm_engine::metadata::register_broker::{LOST_LOGS_MAX, PreviousRun, bootstrap_cluster};
 use klamm_engine::metadata::{BrokerEpoch, MetadataImage};
-use klamm_model::{BrokerId, ClusterId, Incarnation, PartitionId};
+use klamm_model::{BrokerId, ClusterId, Collect, Incarnation, PartitionId};
 use klamm_protocol::Segments;
 use klamm_protocol::peer::{CallError, CallErrorCode, Kind};
 use klamm_raft::{Leadership, NoPeers, ProposeError, Raft, RaftRpc, RaftSettings, RaftTransport};
@@ -51,7 +51,7 @@ pub fn start_raft(
 ) -> Result<Raft, NodeError> {
     let (node, founders) = (config.node.id, founders(config));
     let configured = config.cluster.nodes.0.iter().map(|node| node.id);
-    let seeds = BTreeSet::from_iter(configured.chain(known.iter().copied()));
+    let seeds = configured.chain(known.iter().copied()).collect_set();
     let voters = match founders == [node] && !known.is_empty() {
         true => known,
         false => founders,

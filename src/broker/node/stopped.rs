@@ -2,7 +2,6 @@
 //!
 //! Both put the node on a new branch of its cluster. Nodes of different branches refuse each other.
 
-use std::collections::BTreeSet;
 use std::fmt;
 use std::path::Path;
 use std::str::FromStr;
@@ -19,7 +18,7 @@ use super::settings::change_settings;
 use klamm_config::{ClusterNodes, Config};
 use klamm_engine::metadata::recover::recover;
 use klamm_engine::metadata::voters::Voter;
-use klamm_model::BrokerId;
+use klamm_model::{BrokerId, Collect};
 use klamm_raft::OfflineCopy;
 use klamm_record::checksum::crc32c;
 use klamm_storage::data_dir::DataDir;
@@ -101,7 +100,7 @@ impl StoppedNode {
     /// Gives all nodes new addresses. Nodes that get the same list are on the same branch.
     pub fn relocate(mut self, nodes: &ClusterNodes) -> Result<(), NodeError> {
         let new = Addresses::from_iter(nodes.0.iter().map(|it| (it.id, it.address())));
-        if BTreeSet::from_iter(new.values()).len() < nodes.0.len() {
+        if new.values().collect_set().len() < nodes.0.len() {
             return Err(NodeError::Refused(
                 "the list names a node or an address twice".into(),
             ));

@@ -15,7 +15,7 @@ use klamm_client::TopicPartition;
 use klamm_engine::group::{
     Answer, FetchAnswer, FetchRequest, GroupProtocol, ListedGroup, MemberId, Request,
 };
-use klamm_model::{BrokerId, Offset, Timestamp};
+use klamm_model::{BrokerId, Collect, Offset, Timestamp};
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
 
 /// How long to wait for the offsets of other nodes.
@@ -135,9 +135,9 @@ async fn members_of(coordinators: &Coordinators, group: &ListedGroup) -> BTreeSe
         }
     };
     match coordinators.groups.ask(&group.group.0, request).await {
-        Ok(Answer::Described(Ok(it))) => it.members.into_iter().map(|it| it.member).collect(),
+        Ok(Answer::Described(Ok(it))) => it.members.into_iter().map(|it| it.member).collect_set(),
         Ok(Answer::ConsumersDescribed(Ok(it))) => {
-            it.members.into_iter().map(|it| it.member).collect()
+            it.members.into_iter().map(|it| it.member).collect_set()
         }
         _ => BTreeSet::new(),
     }

@@ -1,6 +1,6 @@
 //! A group's lag, in records and in time.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 
 use super::{Admin, Excerpt, GroupMembers};
 use crate::{ClientError, TopicPartition};
-use klamm_model::{Isolation, Offset, Timestamp};
+use klamm_model::{Collect, Isolation, Offset, Timestamp};
 use klamm_protocol::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};
 
 /// How many partitions are read at the same time, since each response has a whole batch.
@@ -68,8 +68,8 @@ impl Admin {
         let committed: BTreeMap<TopicPartition, Offset> = committed
             .into_iter()
             .map(|((topic, partition), offset)| ((topic.into(), partition), offset))
-            .collect();
-        let all: BTreeSet<&TopicPartition> = owners.keys().chain(committed.keys()).collect();
+            .collect_map();
+        let all = owners.keys().chain(committed.keys()).collect_set();
         let ask = |timestamp: Timestamp| all.iter().map(move |key| ((*key).clone(), timestamp));
         let ends = self.find_offsets(ask(LATEST_TIMESTAMP).collect()).await;
         let behind = ends.iter().filter_map(|(key, end)| {
@@ -137,7 +137,7 @@ impl Admin {
                 }
             });
         }
-        call.join_all().await.into_iter().flatten().collect()
+        call.join_all().await.into_iter().flatten().collect_map()
     }
 
     /// `None` if it is too far away. A record behind the last stable offset counts, as it isn't known to be aborted.
@@ -186,5 +186,5 @@ fn owners(group: &GroupMembers) -> BTreeMap<TopicPartition, String> {
         let owned = member.owns.iter().cloned();
         owned.map(|partition| (partition, member.member_id.clone()))
     });
-    owned.collect()
+    owned.collect_map()
 }

@@ -7,7 +7,7 @@ use super::Admin;
 use crate::consumer_protocol::{PROTOCOL_TYPE, decode_assignment};
 use crate::coordinator::refused;
 use crate::{ClientError, TopicPartition};
-use klamm_model::ErrorCode;
+use klamm_model::{Collect, ErrorCode};
 use klamm_protocol::{consumer_group_describe, describe_groups};
 
 /// A group with its members.
@@ -106,5 +106,5 @@ pub(super) fn partitions(
         let numbers = topic.partitions.into_iter();
         numbers.map(move |number| (name.clone(), number))
     });
-    all.collect()
+    all.collect_set()
 }

@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 use super::{Admin, check_partition, garbled};
 use crate::cluster::{Boxed, TOPIC_PROPAGATION, leader_in};
 use crate::{ClientError, TopicPartition};
-use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, Offset, Timestamp};
+use klamm_model::{BrokerId, Collect, ErrorCode, LeaderEpoch, Offset, Timestamp};
 use klamm_protocol::list_offsets::{
     self, EARLIEST_TIMESTAMP, LATEST_TIMESTAMP, ListOffsetsPartition, ListOffsetsPartitionResponse,
     ListOffsetsTopic,
@@ -161,7 +161,7 @@ impl Admin {
             Ok(response) => results(leader, &partitions, response),
             Err(error) => {
                 let keys = partitions.into_iter().map(|(key, _)| key);
-                keys.map(|key| (key, Err(error.clone()))).collect()
+                keys.map(|key| (key, Err(error.clone()))).collect_map()
             }
         }
     }
@@ -215,7 +215,7 @@ fn results(
         let partitions = topic.partitions.iter();
         partitions.map(|it| ((&*topic.name, it.partition_index), it))
     });
-    let answers = BTreeMap::from_iter(answers);
+    let answers = answers.collect_map();
     let offset = |key: &TopicPartition, timestamp| match answers.get(&(&*key.0, key.1)) {
         Some(answer) => offset_result(leader, key, timestamp, answer),
         None => Err(missing(key)),
@@ -223,7 +223,7 @@ fn results(
     let found = partitions.iter();
     found
         .map(|(key, it)| (key.clone(), offset(key, *it)))
-        .collect()
+        .collect_map()
 }
 
 fn offset_result(

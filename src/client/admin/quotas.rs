@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{Admin, check_cluster, only_result};
 use crate::ClientError;
-use klamm_model::{QuotaEntity, QuotaKind};
+use klamm_model::{Collect, QuotaEntity, QuotaKind};
 use klamm_protocol::alter_client_quotas::{self as alter, OpData};
 use klamm_protocol::describe_client_quotas::{
     self as describe, ComponentData, MATCH_DEFAULT, MATCH_EXACT,
@@ -100,6 +100,6 @@ fn entity_quotas(entry: &describe::EntryData) -> Option<EntityQuotas> {
     let limits = values.filter_map(|it| Some((QuotaKind::from_name(&it.key)?, it.value)));
     Some(EntityQuotas {
         entity: QuotaEntity::from_parts(parts).ok()?,
-        limits: limits.collect(),
+        limits: limits.collect_map(),
     })
 }

@@ -9,7 +9,7 @@ use super::{Admin, check_code, millis, only_result};
 use crate::coordinator::{Coordinator, Retries};
 use crate::{ClientError, TopicPartition};
 use klamm_model::{
-    BrokerId, ErrorCode, LeaderEpoch, ProducerIdentity, TRANSACTIONS_TOPIC, Timestamp,
+    BrokerId, Collect, ErrorCode, LeaderEpoch, ProducerIdentity, TRANSACTIONS_TOPIC, Timestamp,
 };
 use klamm_protocol::{describe_transactions, init_producer_id, list_transactions};
 
@@ -66,7 +66,7 @@ impl TransactionDescription {
         });
         let started_at = state.transaction_start_time_ms;
         Ok(Some(TransactionDescription {
-            partitions: partitions.collect(),
+            partitions: partitions.collect_set(),
             transactional_id: state.transactional_id,
             coordinator,
             state: state.transaction_state,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{Admin, check_cluster, only_result};
 use crate::ClientError;
-use klamm_model::{ErrorCode, SCRAM_ITERATIONS, ScramMechanism};
+use klamm_model::{Collect, ErrorCode, SCRAM_ITERATIONS, ScramMechanism};
 use klamm_protocol::Opaque;
 use klamm_protocol::alter_user_scram_credentials::{
     self as alter, ScramCredentialDeletion, ScramCredentialUpsertion,
@@ -121,6 +121,6 @@ fn user(result: DescribeUserScramCredentialsResult) -> Result<User, ClientError>
         infos.filter_map(|it| Some((ScramMechanism::from_code(it.mechanism)?, it.iterations)));
     Ok(User {
         name: result.user,
-        mechanisms: known.collect(),
+        mechanisms: known.collect_map(),
     })
 }

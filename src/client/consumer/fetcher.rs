@@ -14,7 +14,7 @@
 
 mod request;
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,7 +31,7 @@ use crate::aborted::AbortedTransactions;
 use crate::cluster::{FOREVER, LATE_AFTER, LEADER_CHECK_INTERVAL, leader_in};
 use crate::connection::Purpose;
 use crate::denial;
-use klamm_model::{BrokerId, ErrorCode, Isolation, Offset, Operation, TopicId};
+use klamm_model::{BrokerId, Collect, ErrorCode, Isolation, Offset, Operation, TopicId};
 use klamm_protocol::fetch;
 use klamm_protocol::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};
 use request::{FetchKind, fetch_request};
@@ -363,7 +363,7 @@ fn ends(data: &fetch::PartitionData, isolation: Isolation) -> Ends {
 async fn refresh_leaders(shared: Arc<Shared>) {
     let since = Instant::now();
     let assigned = shared.state().assigned().into_iter();
-    let topics: BTreeSet<Arc<str>> = assigned.map(|(topic, _)| topic).collect();
+    let topics = assigned.map(|(topic, _)| topic).collect_set();
     let names = Vec::from_iter(topics.iter().map(|it| &**it));
     shared.client.prefetch_topics(&names).await;
     for topic in topics {

@@ -7,7 +7,7 @@ mod membership;
 mod record;
 mod session;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use crate::admin::check_partition;
 use crate::cluster::FOREVER;
 use crate::{Client, ClientError};
 use klamm_model::queue::AcknowledgeType;
-use klamm_model::{BrokerId, ErrorCode, Offset, PartitionId};
+use klamm_model::{BrokerId, Collect, ErrorCode, Offset, PartitionId};
 use membership::Membership;
 use record::Source;
 use session::{Offsets, Session};
@@ -296,7 +296,7 @@ impl QueueConsumer {
                     .map(Offset);
                 let is_compacted =
                     |offset: &Offset| found.binary_search_by_key(offset, |it| it.offset).is_err();
-                gaps.insert(id, BTreeSet::from_iter(acquired.filter(is_compacted)));
+                gaps.insert(id, acquired.filter(is_compacted).collect_set());
                 records.extend(found);
             }));
         }

@@ -1,12 +1,11 @@
 //! Finds the ACL that was probably meant to allow an operation which no ACL allows.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
 
 use super::Access;
 use super::acl_set::Pattern;
 use super::prefix_map::common_prefix_len;
-use klamm_model::{Acl, Caller, Operation, Permission, Resource};
+use klamm_model::{Acl, Caller, Collect, Operation, Permission, Resource};
 
 /// The field because of which an ACL doesn't apply. An ACL with an earlier one counts as nearer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -44,7 +43,7 @@ impl Access {
         resource: Resource<'_>,
     ) -> Option<(&Acl, Mismatch)> {
         let principal = caller.principal.as_str();
-        let principals = BTreeSet::from_iter(self.identity(caller).principals());
+        let principals = self.identity(caller).principals().collect_set();
         let only_mismatch = |acl: &Acl| {
             let is_for_caller = principals.contains(acl.principal.as_str());
             let fields = [

@@ -24,7 +24,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::metadata::change::Change;
 use crate::metadata::reassign::{Reassignment, ReplicationFactor};
 use crate::metadata::{BrokerList, MetadataImage, Partition, TopicDelta};
-use klamm_model::{BrokerId, PartitionId, Uptime};
+use klamm_model::{BrokerId, Collect, PartitionId, Uptime};
 
 pub use cancellation::Cancellation;
 use loads::Loads;
@@ -134,7 +134,7 @@ impl Balancer {
             .into_iter()
             .filter(|id| !image.is_active(*id));
         let since = |id| (id, self.down_since.get(&id).copied().unwrap_or(now));
-        self.down_since = down.map(since).collect();
+        self.down_since = down.map(since).collect_map();
     }
 
     fn observe_topic(&mut self, delta: TopicDelta<'_>, now: Uptime) {
@@ -177,7 +177,7 @@ impl Balancer {
         let registered = self.image.brokers().map(|broker| broker.id);
         registered
             .chain(self.image.brokers_with_replicas())
-            .collect()
+            .collect_set()
     }
 
     /// The brokers to ask for a report, and whether it must include their sleeping replicas.

@@ -13,6 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::layout::{Freedom, Layout, Node, Part, Step};
 use super::{BalanceSettings, Hindrance, LARGE_BYTES, Measure, Obstacle, Plan, Reason, Standing};
+use klamm_model::Collect;
 
 /// The most moves of one plan. The next plan continues.
 const MOVES_MAX: usize = 10_000;
@@ -210,8 +211,13 @@ impl Planner {
 
     fn spread_over_racks(&mut self) {
         let has_room = |it: &&Node| it.has_room(0, self.disk_percent_max);
-        let racks =
-            BTreeSet::from_iter(self.layout.nodes.iter().filter(has_room).map(|it| it.rack));
+        let racks = self
+            .layout
+            .nodes
+            .iter()
+            .filter(has_room)
+            .map(|it| it.rack)
+            .collect_set();
         for part in 0..self.layout.parts.len() {
             let layout = &self.layout;
             let replicas = &layout.parts[part].replicas;
@@ -267,8 +273,10 @@ impl Planner {
         let measure = mean.measure;
         let ranked = |layout: &Layout, node: usize| (layout.nodes[node].of(measure), node);
         let active = self.nodes_that(|it| it.standing == Standing::Active);
-        let mut takers =
-            BTreeSet::from_iter(active.into_iter().map(|node| ranked(&self.layout, node)));
+        let mut takers = active
+            .into_iter()
+            .map(|node| ranked(&self.layout, node))
+            .collect_set();
         let mut givers = takers.clone();
         if freedom == Freedom::Replicas {
             takers.retain(|(_, node)| self.layout.nodes[*node].has_room(0, self.disk_percent_max));

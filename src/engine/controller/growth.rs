@@ -1,8 +1,6 @@
 //! What the active controller changes by itself when nodes join: it makes some of them voters, and gives the internal
 //! topics the replicas that they couldn't have on fewer nodes.
 
-use std::collections::BTreeSet;
-
 use crate::metadata::alter_configs::{ConfigChange, TopicConfigChanges};
 use crate::metadata::change::Change;
 use crate::metadata::internal_topics::{INTERNAL_TOPICS, InternalTopic, InternalTopicSettings};
@@ -10,7 +8,7 @@ use crate::metadata::placement::Placement;
 use crate::metadata::reassign::{Reassignment, ReplicationFactor};
 use crate::metadata::voters::{MetadataReplica, QuorumStatus};
 use crate::metadata::{MetadataImage, Topic, VERSION_OF_VOTER_CHANGES};
-use klamm_model::TopicPartition;
+use klamm_model::{Collect, TopicPartition};
 
 const MIN_IN_SYNC: &str = "min.insync.replicas";
 
@@ -95,7 +93,7 @@ fn lost_copy(image: &MetadataImage, quorum: &QuorumStatus) -> Option<Change> {
         .observers
         .iter()
         .filter(|it| it.is_caught_up && image.is_active(it.id));
-    let running = BTreeSet::from_iter(running.map(|it| it.id));
+    let running = running.map(|it| it.id).collect_set();
     let mut lost = quorum
         .voters
         .iter()

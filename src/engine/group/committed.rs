@@ -8,7 +8,9 @@ use super::settings::{OFFSETS_MAX, OFFSETS_OF_A_GROUP_MAX};
 use super::stored::CommittedOffset;
 use super::{FetchedOffset, Stability};
 use crate::metadata::MetadataImage;
-use klamm_model::{ErrorCode, KEEP_OFFSET, LeaderEpoch, Offset, Outcome, Timestamp, TopicId};
+use klamm_model::{
+    Collect, ErrorCode, KEEP_OFFSET, LeaderEpoch, Offset, Outcome, Timestamp, TopicId,
+};
 
 /// The partition of an offset: the topic's name and the partition's number.
 pub(super) type Place = (Arc<str>, i32);
@@ -167,7 +169,7 @@ impl Offsets {
     /// plain commits.
     pub fn places(&self) -> BTreeSet<Place> {
         let plain = self.committed.keys().chain(self.in_flight.keys());
-        plain.chain(self.unstable_places()).cloned().collect()
+        plain.chain(self.unstable_places()).cloned().collect_set()
     }
 
     fn unstable_places(&self) -> impl Iterator<Item = &Place> {
@@ -212,7 +214,7 @@ impl Offsets {
         stability: Stability,
     ) -> Vec<(Arc<str>, Vec<FetchedOffset>)> {
         let committed = self.committed.iter();
-        let mut places: BTreeMap<_, _> = committed.map(|(at, it)| (at, Some(it))).collect();
+        let mut places = committed.map(|(at, it)| (at, Some(it))).collect_map();
         if stability == Stability::Required {
             places.extend(self.unstable_places().map(|place| (place, None)));
         }

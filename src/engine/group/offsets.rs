@@ -1,8 +1,5 @@
 //! Committed offsets: commit, fetch, deletion and expiry.
 
-use std::collections::BTreeSet;
-use std::sync::Arc;
-
 use super::committed::{CommitKind, Offsets, Place};
 use super::context::{Context, write_error};
 use super::rebalance::Group;
@@ -14,7 +11,7 @@ use super::{
     GroupState, NamedTopic, NewOffset, OffsetDeletion,
 };
 use crate::coordinator::Effect;
-use klamm_model::{ErrorCode, LeaderEpoch, Now, Offset, Timestamp, TopicId};
+use klamm_model::{Collect, ErrorCode, LeaderEpoch, Now, Offset, Timestamp, TopicId};
 use klamm_wire::consumer_protocol::{CONSUMER, subscribed_topics};
 
 impl<T> GroupShard<T> {
@@ -186,8 +183,8 @@ impl<T> GroupShard<T> {
 
     /// Deletes the offsets of these deleted topics, so that they don't apply to new topics of the same names.
     pub(super) fn forget_topics(&mut self, topics: &[NamedTopic]) {
-        let names: BTreeSet<&Arc<str>> = topics.iter().map(|(name, _)| name).collect();
-        let ids: BTreeSet<TopicId> = topics.iter().map(|(_, id)| *id).collect();
+        let names = topics.iter().map(|(name, _)| name).collect_set();
+        let ids = topics.iter().map(|(_, id)| *id).collect_set();
         for group in self.groups.values() {
             let is_gone = |place: &Place| {
                 let is_deleted = |id| id == TopicId::NONE || ids.contains(&id);
@@ -205,7 +202,7 @@ impl<T> GroupShard<T> {
             .groups
             .values()
             .flat_map(|group| group.offsets.topics());
-        let topics: BTreeSet<(&Arc<str>, TopicId)> = topics.collect();
+        let topics = topics.collect_set();
         let topics = topics.into_iter().map(|(topic, id)| (topic.clone(), id));
         topics.collect()
     }

@@ -1,7 +1,7 @@
 //! A restarted static member replaces its previous member id (KIP-345). The group doesn't rebalance if it can continue
 //! unchanged.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use super::context::Context;
 use super::member::Member;
@@ -9,7 +9,7 @@ use super::messages::SkipAssignment;
 use super::rebalance::Group;
 use super::shard::Purpose;
 use super::{Answer, GroupState, JoinAnswer, JoinRequest, MemberId};
-use klamm_model::{ErrorCode, Now};
+use klamm_model::{Collect, ErrorCode, Now};
 use klamm_wire::consumer_protocol::{CONSUMER, NamedPartitions, Subscription, decode_assignment};
 
 impl<T> Group<T> {
@@ -48,9 +48,9 @@ impl<T> Group<T> {
             leader_before.unwrap_or_default(),
             request.skip_assignment,
         );
-        let assigned: BTreeMap<_, _> = (self.members.values())
+        let assigned = (self.members.values())
             .map(|member| (member.id.clone(), member.assignment.clone()))
-            .collect();
+            .collect_map();
         let record = self.record(self.to_store(self.state_since, &assigned));
         let answer = Answer::Join(answer);
         context.write(vec![record], Purpose::Replaced { to, answer });
@@ -67,7 +67,10 @@ impl<T> Group<T> {
         let (before, now) = (Subscription::decode(&before)?, Subscription::decode(now)?);
         let assigned = decode_assignment(&member.assignment)?;
         let is_revoking = !to_set(&before.owned).is_subset(&to_set(&assigned));
-        Some(is_revoking || BTreeSet::from_iter(before.topics) != BTreeSet::from_iter(now.topics))
+        Some(
+            is_revoking
+                || before.topics.into_iter().collect_set() != now.topics.into_iter().collect_set(),
+        )
     }
 
     /// Changes the member's id. If the old client still waits for an answer, it gets an error that says it is fenced.
@@ -119,5 +122,5 @@ impl<T> Group<T> {
 fn to_set<'a>(topics: &NamedPartitions<'a>) -> BTreeSet<(&'a str, i32)> {
     let each = topics.iter();
     let each = each.flat_map(|(topic, numbers)| numbers.iter().map(|number| (*topic, *number)));
-    each.collect()
+    each.collect_set()
 }

@@ -1,12 +1,10 @@
 //! SyncGroup: the leader sends the assignment, and each member receives its part once it is committed.
 
-use std::collections::BTreeMap;
-
 use super::context::{Context, write_error};
 use super::rebalance::Group;
 use super::shard::{GroupShard, Purpose};
 use super::{Answer, GroupState, MemberId, SyncAnswer, SyncRequest};
-use klamm_model::{ErrorCode, Now};
+use klamm_model::{Collect, ErrorCode, Now};
 
 impl<T> GroupShard<T> {
     pub(super) fn sync(&mut self, now: Now, request: SyncRequest, to: T) {
@@ -40,7 +38,7 @@ impl<T> Group<T> {
             context.refuse_sync(before, ErrorCode::RebalanceInProgress);
         }
         if self.is_leader(&id) {
-            let assignments: BTreeMap<_, _> = request.assignments.into_iter().collect();
+            let assignments = request.assignments.into_iter().collect_map();
             let record = self.record(self.to_store(now.wall, &assignments));
             let purpose = Purpose::Assigned {
                 group: self.id.clone(),

@@ -13,7 +13,7 @@ use super::{
     BrokerDefaults, ConfigKey, ConfigKind, MetadataCommand, MetadataImage, MetadataLimits,
     Partition, Refusal, Topic, protection,
 };
-use klamm_model::{BrokerId, ErrorCode};
+use klamm_model::{BrokerId, Collect, ErrorCode};
 
 /// An operation on one config.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -212,6 +212,6 @@ pub(super) fn difference(now: &Configs, wanted: &Configs) -> Option<(Configs, BT
         .map(|(name, value)| (name.clone(), value.clone()))
         .collect();
     let gone = now.keys().filter(|name| !wanted.contains_key(*name));
-    let removed: BTreeSet<String> = gone.cloned().collect();
+    let removed = gone.cloned().collect_set();
     (!set.is_empty() || !removed.is_empty()).then_some((set, removed))
 }

@@ -10,7 +10,7 @@ use super::{
     BROKER_CONFIG_KEYS, ConfigEntry, ConfigKey, ConfigOrigin, ConfigSynonym, MetadataImage,
     Refusal, TOPIC_CONFIG_KEYS,
 };
-use klamm_model::{BrokerId, ErrorCode, TopicId, TopicName};
+use klamm_model::{BrokerId, Collect, ErrorCode, TopicId, TopicName};
 
 /// The broker configs that are set: for this broker, for all brokers, and in the config file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -78,7 +78,7 @@ impl BrokerDefaults {
                 self.value_or(key.broker_synonym, key.default).into(),
             )
         };
-        TOPIC_CONFIG_KEYS.iter().map(inherited).collect()
+        TOPIC_CONFIG_KEYS.iter().map(inherited).collect_map()
     }
 
     /// Whether topics inherit the same values from both.

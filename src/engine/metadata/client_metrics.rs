@@ -15,7 +15,7 @@ use super::{
     BrokerDefaults, ConfigEntry, ConfigKey, ConfigOrigin, MetadataCommand, MetadataImage,
     MetadataLimits,
 };
-use klamm_model::{ErrorCode, Refusal};
+use klamm_model::{Collect, ErrorCode, Refusal};
 
 /// Every telemetry request is compared with all of them.
 const SUBSCRIPTIONS_MAX: usize = 100;
@@ -217,7 +217,7 @@ impl Subscription {
             prefixes: list_items(value(configs, &METRICS))
                 .into_iter()
                 .map(Into::into)
-                .collect(),
+                .collect_set(),
             interval_ms: value(configs, &INTERVAL).parse().unwrap_or(i32::MAX),
         };
         Ok(Subscription {
@@ -258,7 +258,10 @@ impl Subscriptions {
                 .filter(|it| it.matches(client))
                 .map(|it| &it.requested),
         );
-        let mut prefixes = BTreeSet::from_iter(matching.iter().flat_map(|it| it.prefixes.clone()));
+        let mut prefixes = matching
+            .iter()
+            .flat_map(|it| it.prefixes.clone())
+            .collect_set();
         if prefixes.contains(ALL_METRICS) {
             prefixes = [ALL_METRICS.into()].into();
         }

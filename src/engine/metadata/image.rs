@@ -17,7 +17,8 @@ use super::{METADATA_VERSION, Partition, ProposalId, ReplicaCounts, Topic, Topic
 use crate::access::Access;
 use crate::quota::Quotas;
 use klamm_model::{
-    BrokerId, ClusterId, DirectoryId, Incarnation, PartitionId, TopicId, TopicPartition, host_port,
+    BrokerId, ClusterId, Collect, DirectoryId, Incarnation, PartitionId, TopicId, TopicPartition,
+    host_port,
 };
 
 /// The listener on which nodes are clients of each other. Its endpoint is a node's address for the other nodes. Earlier
@@ -378,7 +379,7 @@ impl From<StoredImage> for MetadataImage {
             cluster_id: stored.cluster_id,
             metadata_version: stored.metadata_version,
             version: stored.version,
-            brokers: Arc::new(stored.brokers.into_iter().map(|b| (b.id, b)).collect()),
+            brokers: Arc::new(stored.brokers.into_iter().map(|b| (b.id, b)).collect_map()),
             topics: stored.topics.into_iter().collect(),
             next_producer_id: stored.next_producer_id,
             last_proposals: stored.last_proposals,

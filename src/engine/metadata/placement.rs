@@ -13,7 +13,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{MetadataImage, Refusal, ReplicaCounts, Topic};
-use klamm_model::{BrokerId, ErrorCode, join};
+use klamm_model::{BrokerId, Collect, ErrorCode, join};
 
 /// The replicas on a broker.
 struct Load {
@@ -56,8 +56,8 @@ impl<'a> Placement<'a> {
         let loads = candidates.iter().map(|b| (b.id, load_of(b.id)));
         let ids = candidates.iter().map(|b| b.id);
         let mut placement = Placement {
-            racks: racks.collect(),
-            loads: loads.collect(),
+            racks: racks.collect_map(),
+            loads: loads.collect_map(),
             active: ids.filter(|id| image.is_active(*id)).collect(),
             cordoned: cordoned.iter().map(|b| b.id).collect(),
         };

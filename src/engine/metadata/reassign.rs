@@ -8,8 +8,6 @@
 //! until the second is complete. They are listed both as adding and as removing, because they may have records that no
 //! other replica has yet.
 
-use std::collections::BTreeSet;
-
 use serde::{Deserialize, Serialize};
 
 use super::change::Decided;
@@ -17,7 +15,7 @@ use super::create_topics::check_assignment;
 use super::election::settle;
 use super::sweep::{Sweep, of_topic};
 use super::{BrokerDefaults, BrokerList, MetadataImage, Partition, Refusal, Topic, TopicConfig};
-use klamm_model::{BrokerId, ErrorCode, TopicPartition};
+use klamm_model::{BrokerId, Collect, ErrorCode, TopicPartition};
 
 /// The requested replicas of one partition.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -121,7 +119,7 @@ fn moved(
         );
         return Err(Refusal::new(ErrorCode::InvalidReplicationFactor, message));
     }
-    let before: BTreeSet<BrokerId> = now.original_replicas().collect();
+    let before = now.original_replicas().collect_set();
     let is_kept = |id: &BrokerId| target.contains(id);
     let going = now.replicas.filtered(|id| !is_kept(id));
     let new = target.iter().filter(|id| !before.contains(id));

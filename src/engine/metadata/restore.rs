@@ -13,7 +13,7 @@ use super::mirror_configs::is_mirror_config;
 use super::remote::RemoteCommand;
 use super::{BrokerDefaults, BrokerEpoch, MetadataCommand, MetadataImage, Refusal, Topic};
 use crate::tier::ManifestSummary;
-use klamm_model::{BrokerId, ErrorCode, PartitionId, RoleChange, ScramMechanism, TopicId};
+use klamm_model::{BrokerId, Collect, ErrorCode, PartitionId, RoleChange, ScramMechanism, TopicId};
 
 /// Producers that outlive the original cluster may have got their ids after its last backup.
 const PRODUCER_IDS_SKIPPED: i64 = 1 << 32;
@@ -128,7 +128,7 @@ impl MetadataImage {
                     .thousandths
                     .iter()
                     .map(|(kind, limit)| (*kind, Some(*limit)))
-                    .collect(),
+                    .collect_map(),
             }
         }));
         for (group, configs) in original.group_configs.iter() {

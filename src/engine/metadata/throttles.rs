@@ -11,7 +11,7 @@ use super::broker_catalogue::{FOLLOWER_THROTTLED_RATE, LEADER_THROTTLED_RATE};
 use super::config_catalogue::FOLLOWER_THROTTLED_REPLICAS;
 use super::valid_value::list_items;
 use crate::replica::ThrottleRates;
-use klamm_model::BrokerId;
+use klamm_model::{BrokerId, Collect};
 
 /// The replicas that a topic's config lists.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,7 +58,7 @@ fn number(text: &str) -> Option<i32> {
 pub fn throttle_rates(image: &MetadataImage, node: BrokerId) -> ThrottleRates {
     let ids = image.brokers().map(|broker| broker.id);
     let followers = ids.filter_map(|id| Some((id, rate(image, id, FOLLOWER_THROTTLED_RATE)?)));
-    let mut followers: BTreeMap<BrokerId, u64> = followers.collect();
+    let mut followers = followers.collect_map();
     if !followers.is_empty() {
         let givers = givers(image);
         for (id, rate) in &mut followers {

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::change::Decided;
 use super::{MetadataCommand, MetadataImage, Refusal};
-use klamm_model::{BrokerId, DirectoryId, ErrorCode};
+use klamm_model::{BrokerId, Collect, DirectoryId, ErrorCode};
 
 /// More voters only make each change slower. This leaves room to replace some of five.
 const VOTERS_MAX: usize = 7;
@@ -175,6 +175,6 @@ fn set_voters<'a>(
         };
         (replica.id, voter)
     };
-    let voters = replicas.map(voter).collect();
+    let voters = replicas.map(voter).collect_map();
     Ok(vec![MetadataCommand::SetVoters { voters, retired }])
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize, Serializer};
 
 use crate::access::prefix_map::PrefixMap;
-use klamm_model::{QuotaEntity, QuotaKind};
+use klamm_model::{Collect, QuotaEntity, QuotaKind};
 
 /// The key of a default among names. No entity has an empty name.
 const DEFAULT: &str = "";
@@ -132,7 +132,7 @@ impl Quotas {
             let kept = || known?.thousandths.get(&kind).copied();
             Some((kind, changes.get(&kind).copied().unwrap_or_else(kept)?))
         });
-        kinds.collect()
+        kinds.collect_map()
     }
 
     /// Whether the entity has exactly these quotas.

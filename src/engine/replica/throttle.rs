@@ -14,7 +14,7 @@ use std::fmt;
 
 use super::turns::CATCH_UP_PUSH_BYTES_MAX;
 use crate::quota::TokenBucket;
-use klamm_model::{BrokerId, Uptime};
+use klamm_model::{BrokerId, Collect, Uptime};
 
 /// Limit for savings: while nothing is sent, a bucket saves up at most what its rate gives in this time.
 const SAVED_MS_MAX: i64 = 1_000;
@@ -105,7 +105,7 @@ impl<W> Throttle<W> {
             let known = known.remove(id);
             (*id, bucket(known, *rate, now))
         });
-        self.followers = followers.collect();
+        self.followers = followers.collect_map();
     }
 
     /// Pays for a push in advance. `None` if it has to wait: then [`Self::due`] returns the waiter later, which must

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use super::stored::{Part, Snapshot, Stored, next_batch};
 use super::{Answer, Fence, Operation, Span};
-use klamm_model::{ErrorCode, LeaderEpoch, Offset, PartitionId, Timestamp, TopicId};
+use klamm_model::{Collect, ErrorCode, LeaderEpoch, Offset, PartitionId, Timestamp, TopicId};
 
 /// The most spans or partitions in an answer, which has to fit into a message between nodes.
 const ITEMS_PER_ANSWER: usize = 5_000;
@@ -144,7 +144,7 @@ impl GroupState {
         self.partitions()
             .filter(is_named)
             .map(|id| (id, None))
-            .collect()
+            .collect_map()
     }
 
     /// If the batches are interrupted, they have only removed pages, whose records are then delivered again.

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use imbl::ordmap::DiffItem;
 
 use super::{EpochHistory, Fence, RecordState, Span, Spans, Summary};
-use klamm_model::{LeaderEpoch, Offset, PartitionId, Timestamp};
+use klamm_model::{Collect, LeaderEpoch, Offset, PartitionId, Timestamp};
 
 /// The most spans that a snapshot has.
 const INLINE_SPANS_MAX: usize = 256;
@@ -133,13 +133,18 @@ impl Stored {
         let paged = large
             .map(|it| std::mem::take(&mut it.spans))
             .unwrap_or_default();
-        let changed = BTreeSet::from_iter(self.paged.0.diff(&paged.0).map(|item| match item {
-            DiffItem::Add(first, _)
-            | DiffItem::Remove(first, _)
-            | DiffItem::Update {
-                new: (first, _), ..
-            } => page_of(*first),
-        }));
+        let changed = self
+            .paged
+            .0
+            .diff(&paged.0)
+            .map(|item| match item {
+                DiffItem::Add(first, _)
+                | DiffItem::Remove(first, _)
+                | DiffItem::Update {
+                    new: (first, _), ..
+                } => page_of(*first),
+            })
+            .collect_set();
         *self = Stored { snapshot, paged };
         let pages = changed
             .into_iter()

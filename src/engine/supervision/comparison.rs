@@ -15,7 +15,7 @@ use super::{Effect, Supervision};
 use crate::metadata::Partition;
 use crate::metadata::alter_partition::{IsrChange, IsrMember, IsrOutcome};
 use crate::metadata::change::Decided;
-use klamm_model::{BrokerId, Incarnation, LeaderEpoch, LogSummary, Offset, PartitionId};
+use klamm_model::{BrokerId, Collect, Incarnation, LeaderEpoch, LogSummary, Offset, PartitionId};
 
 /// The most partitions of one round.
 const ROUND_LEN_MAX: usize = 4_000;
@@ -192,8 +192,9 @@ impl Supervision {
         let replies = replies
             .into_iter()
             .filter(|(broker, reply)| is_current(*broker, reply));
-        let mut replies =
-            BTreeMap::from_iter(replies.map(|(broker, it)| (broker, it.answers.into_iter())));
+        let mut replies = replies
+            .map(|(broker, it)| (broker, it.answers.into_iter()))
+            .collect_map();
         let mut answer_of = |broker| {
             let answer = replies.get_mut(&broker).and_then(Iterator::next);
             (broker, answer.unwrap_or(Answer::NotYet))

@@ -4,12 +4,12 @@
 //! of the whole file system follows it. That may take seconds, so no log is locked meanwhile: it can write a checkpoint
 //! itself, which takes it out of the batch.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
 use super::CheckpointJob;
 use crate::fs::{TEMPORARY_SUFFIX, Volume, parent_of, remove_if_there, replace_unsynced};
+use klamm_model::Collect;
 
 /// Writes as many of the checkpoints as it can, which makes their [`CheckpointJob::run`] return at once. The others are
 /// left to that call, as are all after an error.
@@ -21,7 +21,7 @@ pub(crate) fn write_together(jobs: &[CheckpointJob]) -> io::Result<()> {
         .iter()
         .filter(|job| !job.is_done() && job.is_within(&*volume));
     // Of several jobs for one log, the last one remains.
-    let due = BTreeMap::from_iter(due.map(|job| (&job.dir, job)));
+    let due = due.map(|job| (&job.dir, job)).collect_map();
     if due.is_empty() {
         return Ok(());
     }

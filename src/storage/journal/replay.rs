@@ -16,7 +16,7 @@ use super::writer::remove_in_order;
 use crate::data_dir::{DataDirError, Layout, Registration, storage};
 use crate::fs::{FileSystem, is_failed_sync, parent_of};
 use crate::log::read_readable;
-use klamm_model::plural;
+use klamm_model::{Collect, plural};
 
 /// The extension of files that are kept for another attempt, or for a recovery by hand.
 const UNRESTORED: &str = "unrestored";
@@ -122,7 +122,10 @@ pub(super) fn replay(fs: &dyn FileSystem, data_dir: &Path) -> Result<(), DataDir
     };
     // Each with whether a later start should retry. Only a read error may pass: a missing file may come back as another.
     let has_read_error = journal.iter().any(|it| it.unreadable_at.is_some());
-    let mut flags = BTreeMap::from_iter(affected.into_iter().map(|it| (it, has_read_error)));
+    let mut flags = affected
+        .into_iter()
+        .map(|it| (it, has_read_error))
+        .collect_map();
     for (name, copies) in &files {
         let path = data_dir.join(name);
         match restore(fs, &path, copies) {

@@ -16,7 +16,7 @@ pub use aborted::{AbortedBatches, AbortedTransaction, AbortedTransactions};
 pub(super) use encoding::AbortedPart;
 
 use super::AppendError;
-use klamm_model::{Marker, Offset, Outcome, ProducerIdentity, TransactionVersion};
+use klamm_model::{Collect, Marker, Offset, Outcome, ProducerIdentity, TransactionVersion};
 
 /// How many transactions may be open in a partition. Their producers are never forgotten, so this
 /// is well below the number of producers that a log remembers.
@@ -267,7 +267,7 @@ impl PartitionTransactions {
             it.last_marker.take_if(|marker| marker.offset >= offset);
             it.open_from.is_some() || it.last_marker.is_some()
         });
-        let open = BTreeSet::from_iter(self.open.range(..offset).copied());
+        let open = self.open.range(..offset).copied().collect_set();
         PartitionTransactions {
             producers,
             unstable: open.clone(),

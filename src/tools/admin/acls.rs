@@ -8,8 +8,8 @@ use std::net::Ipv4Addr;
 
 use klamm_client::{Admin, ClientError, Denial};
 use klamm_model::{
-    ACL_EVERYONE, ACL_WILDCARD, Acl, BrokerId, Operation, PatternType, Principal, Resource,
-    ResourceType,
+    ACL_EVERYONE, ACL_WILDCARD, Acl, BrokerId, Collect, Operation, PatternType, Principal,
+    Resource, ResourceType,
 };
 use klamm_protocol::explain_access::REASON_NO_ACL;
 
@@ -161,7 +161,11 @@ pub fn is_printable(c: char) -> bool {
 fn without_idempotent_write(mut acls: BTreeSet<Acl>) -> BTreeSet<Acl> {
     let writes =
         |acl: &&Acl| (acl.resource_type, acl.operation) == (ResourceType::Topic, Operation::Write);
-    let writers = BTreeSet::from_iter(acls.iter().filter(writes).map(|acl| acl.principal.clone()));
+    let writers = acls
+        .iter()
+        .filter(writes)
+        .map(|acl| acl.principal.clone())
+        .collect_set();
     acls.retain(|acl| {
         acl.operation != Operation::IdempotentWrite || !writers.contains(&acl.principal)
     });

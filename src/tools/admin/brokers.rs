@@ -7,7 +7,7 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use klamm_client::{Admin, ClientError, Resource};
-use klamm_model::BrokerId;
+use klamm_model::{BrokerId, Collect};
 use klamm_protocol::incremental_alter_configs::AlterConfigOp;
 
 use crate::placement::Brokers;
@@ -22,7 +22,7 @@ const ALL: &str = "*";
 pub async fn active(admin: &Admin) -> Result<Brokers, ClientError> {
     let brokers = admin.describe_cluster().await?.brokers.into_iter();
     let active = brokers.filter(|broker| !broker.is_fenced);
-    Ok(active.map(|it| (it.broker_id, it.rack)).collect())
+    Ok(active.map(|it| (it.broker_id, it.rack)).collect_map())
 }
 
 /// The brokers that are [`active`] and not [`cordoned`].
@@ -57,5 +57,5 @@ pub async fn cordoned(admin: &Admin, brokers: Vec<BrokerId>) -> BTreeSet<BrokerI
         })
     }));
     let answers = answers.join_all().await;
-    answers.into_iter().flatten().flatten().collect()
+    answers.into_iter().flatten().flatten().collect_set()
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use klamm_client::{Admin, ClientError, GroupOffsets};
-use klamm_model::{ErrorCode, Offset, Timestamp};
+use klamm_model::{Collect, ErrorCode, Offset, Timestamp};
 use klamm_protocol::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};
 use serde::Serialize;
 
@@ -63,7 +63,7 @@ pub async fn plan_queue_reset(
     }
     let partitions = admin.queue_partitions(group).await?.into_iter();
     let starts = partitions.map(|it| ((it.topic, it.partition), it.start.unwrap_or(Offset::NONE)));
-    plan(admin, &starts.collect(), topics, target).await
+    plan(admin, &starts.collect_map(), topics, target).await
 }
 
 async fn plan(
@@ -164,5 +164,5 @@ pub async fn reset_queue(
 fn new_offsets(plan: &[OffsetChange]) -> GroupOffsets {
     plan.iter()
         .map(|it| ((it.topic.clone(), it.partition), it.to))
-        .collect()
+        .collect_map()
 }

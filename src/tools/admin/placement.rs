@@ -6,10 +6,10 @@
 //!
 //! These are pure functions: [`current`](crate::reassignment::current) reads their input from a cluster.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
 
-use klamm_model::BrokerId;
+use klamm_model::{BrokerId, Collect};
 use serde::{Deserialize, Serialize};
 
 use crate::AdminError;
@@ -231,16 +231,18 @@ fn in_same_rack(brokers: &Brokers, broker: BrokerId, replicas: &[BrokerId]) -> u
 
 /// The planned partitions whose replicas, or their order, differ from the current ones.
 pub fn changed(placed: &[Placement], mut planned: Vec<Placement>) -> Vec<Placement> {
-    let before: BTreeSet<(&str, i32, &[BrokerId])> = placed
+    let before = placed
         .iter()
         .map(|p| (&*p.topic, p.partition, &*p.replicas))
-        .collect();
+        .collect_set();
     planned.retain(|p| !before.contains(&(&*p.topic, p.partition, &*p.replicas)));
     planned
 }
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use proptest::prelude::*;
 
     use super::*;

@@ -3,11 +3,11 @@
 mod json;
 mod throttle;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use klamm_client::{Admin, ClientError, PartitionOutcome, PartitionTarget, Reassigning};
-use klamm_model::BrokerId;
+use klamm_model::{BrokerId, Collect};
 
 use crate::AdminError;
 use crate::placement::{Brokers, Placement, balance, changed};
@@ -87,7 +87,7 @@ pub async fn cancel(
     plan: Option<&[Placement]>,
     report: impl FnMut(PartitionOutcome),
 ) -> Result<(), ClientError> {
-    let planned = plan.map(|plan| BTreeSet::from_iter(plan.iter().map(Placement::key)));
+    let planned = plan.map(|plan| plan.iter().map(Placement::key).collect_set());
     let mut moving = running(admin).await?;
     moving.retain(|key, _| planned.as_ref().is_none_or(|it| it.contains(key)));
     let targets = moving.into_values().map(|it| PartitionTarget {
@@ -118,7 +118,7 @@ pub async fn wait(
     mut report: impl FnMut(usize),
 ) -> Result<Vec<State>, ClientError> {
     let mut reported = 0;
-    let planned = BTreeSet::from_iter(plan.iter().map(Placement::key));
+    let planned = plan.iter().map(Placement::key).collect_set();
     loop {
         let moving = running(admin).await?;
         let left = moving.keys().filter(|key| planned.contains(*key)).count();
@@ -137,7 +137,10 @@ pub async fn wait(
 pub async fn states(admin: &Admin, plan: &[Placement]) -> Result<Vec<State>, ClientError> {
     let mut moving = running(admin).await?;
     let current = current(admin).await?;
-    let current = BTreeMap::from_iter(current.iter().map(|it| (it.key(), &it.replicas)));
+    let current = current
+        .iter()
+        .map(|it| (it.key(), &it.replicas))
+        .collect_map();
     let state = |it: &Placement| match (moving.remove(&it.key()), current.get(&it.key())) {
         (Some(moving), _) => State::Moving(moving),
         (None, None) => State::Missing,
@@ -156,5 +159,5 @@ pub(crate) async fn running(admin: &Admin) -> Result<Running, ClientError> {
 
 pub(crate) fn by_partition(moving: Vec<Reassigning>) -> Running {
     let keyed = |it: Reassigning| ((it.topic.clone(), it.partition), it);
-    moving.into_iter().map(keyed).collect()
+    moving.into_iter().map(keyed).collect_map()
 }

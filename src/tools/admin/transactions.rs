@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use klamm_client::{Admin, ClientError, Isolation, OpenTransaction, TopicPartition};
+use klamm_model::Collect;
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
 use serde::Serialize;
 
@@ -71,7 +72,7 @@ pub async fn find_unstable(
         let (stable, end) = (stable.ok()?, *ends.get(&key.1)?);
         (stable.0 < end).then_some((key, (stable.0, end)))
     });
-    let held: BTreeMap<TopicPartition, (i64, i64)> = held.collect();
+    let held = held.collect_map();
     let partitions = held.keys().cloned().collect();
     let open = admin.open_transactions(&partitions).await;
     let open = open.unwrap_or_default();
@@ -79,9 +80,13 @@ pub async fn find_unstable(
     for transaction in &open {
         earliest.entry(transaction.partition).or_insert(transaction);
     }
-    let producer_ids: BTreeSet<i64> = earliest.values().map(|it| it.producer.id).collect();
+    let producer_ids = earliest.values().map(|it| it.producer.id).collect_set();
     let known = admin.transactions_of(&producer_ids).await;
-    let known = BTreeMap::from_iter(known.iter().flatten().map(|it| (it.producer.id, it)));
+    let known = known
+        .iter()
+        .flatten()
+        .map(|it| (it.producer.id, it))
+        .collect_map();
     let unstable = held.into_iter().map(|((_, partition), (stable, end))| {
         let holder = (earliest.get(&partition)).filter(|it| it.first_offset.0 <= stable);
         let named = holder.and_then(|open| known.get(&open.producer.id));
@@ -94,5 +99,5 @@ pub async fn find_unstable(
         };
         (partition, unstable)
     });
-    unstable.collect()
+    unstable.collect_map()
 }

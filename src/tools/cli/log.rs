@@ -1,6 +1,5 @@
 //! `klamm log`: reads the files of a partition's directory without a broker.
 
-use std::collections::BTreeSet;
 use std::fs;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
@@ -9,7 +8,7 @@ use bytes::Bytes;
 use serde::Serialize;
 
 use klamm_inspect::records::{JsonRecord, Record};
-use klamm_model::{Marker, Outcome, PartitionId, plural};
+use klamm_model::{Collect, Marker, Outcome, PartitionId, plural};
 use klamm_record::{Batch, BatchHeader, Codec, RecordView};
 use klamm_storage::fs::RealFs;
 use klamm_storage::journal;
@@ -71,7 +70,7 @@ fn warn_about_journals<'a>(dirs: impl IntoIterator<Item = &'a PathBuf>) {
     let data_dirs = dirs
         .into_iter()
         .filter_map(|dir| dir.join("../..").canonicalize().ok());
-    for data_dir in BTreeSet::from_iter(data_dirs) {
+    for data_dir in data_dirs.collect_set() {
         if journal::is_in_use(&RealFs, &data_dir) {
             warn(&format!(
                 "{} has a journal: after a power loss, its logs may lack their last records until the broker has started",

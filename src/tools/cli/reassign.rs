@@ -10,7 +10,7 @@ use klamm_admin::reassignment::{self, State, Throttles};
 use klamm_admin::{AdminError, brokers};
 use klamm_client::{Admin, PartitionOutcome};
 use klamm_config::text_file;
-use klamm_model::BrokerId;
+use klamm_model::{BrokerId, Collect};
 
 use super::choices::BrokerList;
 use super::cluster::cordon::without_cordoned;
@@ -188,7 +188,7 @@ pub async fn move_and_wait(
     planned: &[Placement],
 ) -> Result<(), CliError> {
     start_moves(admin, &placement::changed(placed, planned.to_vec())).await?;
-    let names = BTreeSet::from_iter(planned.iter().map(|it| &*it.topic));
+    let names = planned.iter().map(|it| &*it.topic).collect_set();
     let topics = admin.newest_topics().await?;
     let topics = topics.iter().filter(|it| names.contains(&*it.name));
     let described = topics.flat_map(|it| &it.partitions);

@@ -3,13 +3,11 @@
 mod login;
 mod rights;
 
-use std::collections::BTreeSet;
-
 use serde::Serialize;
 
 use klamm_admin::users::{acls_of, leave_roles, remove_allowing, roles_of};
 use klamm_client::Admin;
-use klamm_model::{Acl, RoleChange, validate_user_name};
+use klamm_model::{Acl, Collect, RoleChange, validate_user_name};
 
 use super::acl::{disabled, is_disabled, print_each};
 use super::connection::{Bootstrap, Listing};
@@ -121,8 +119,8 @@ async fn create(args: Create) -> Result<(), CliError> {
         Err(_) if acls.is_empty() => Vec::new(),
         Err(_) => return Err(disabled()),
     };
-    let earlier_roles = BTreeSet::from_iter(roles_of(&admin, name).await?);
-    let new_roles = &BTreeSet::from_iter(args.role) - &earlier_roles;
+    let earlier_roles = roles_of(&admin, name).await?.into_iter().collect_set();
+    let new_roles = &args.role.into_iter().collect_set() - &earlier_roles;
     let joining = memberships(new_roles, name, true);
     if let Err(error) = create_with(&admin, name, &login, &acls, &joining).await {
         undo_create(&admin, name, joining).await;

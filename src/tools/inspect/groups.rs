@@ -1,7 +1,7 @@
 //! All groups with their lags, in a few requests to each broker.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, HashMap};
 
 use futures_util::future::join;
 use futures_util::stream::{self, StreamExt};
@@ -9,7 +9,7 @@ use tokio::time::timeout;
 
 use crate::brokers::{ANSWER_TIMEOUT, Missing, ask};
 use klamm_client::{Admin, ClientError, GroupOffsets, Isolation, QueuePartition, TopicPartition};
-use klamm_model::{BrokerId, Offset};
+use klamm_model::{BrokerId, Collect, Offset};
 use klamm_protocol::list_groups::ListedGroup;
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
 
@@ -62,7 +62,7 @@ pub async fn estimate_lags(admin: &Admin, groups: &mut [Group]) -> Missing {
     if groups.len() <= LOOKUPS_MAX {
         return add_lags(admin, groups).await;
     }
-    let coordinators = BTreeSet::from_iter(groups.iter().map(|it| it.coordinator));
+    let coordinators = groups.iter().map(|it| it.coordinator).collect_set();
     let answers = ask(&Vec::from_iter(coordinators), |broker| {
         admin.list_lags(broker)
     })
@@ -131,7 +131,7 @@ pub fn unfinished(partitions: &[QueuePartition]) -> Option<i64> {
 async fn look_up_committed(admin: &Admin, groups: Vec<&mut Group>) -> Missing {
     let (mut committed, missing) = committed_offsets(admin, &groups).await;
     let places = committed.values().flat_map(GroupOffsets::keys);
-    let wanted = BTreeSet::from_iter(places).into_iter();
+    let wanted = places.collect_set().into_iter();
     let wanted =
         wanted.map(|(topic, partition)| ((topic.as_str().into(), *partition), LATEST_TIMESTAMP));
     let ends = admin
@@ -159,7 +159,7 @@ async fn committed_offsets(
     admin: &Admin,
     groups: &[&mut Group],
 ) -> (BTreeMap<String, GroupOffsets>, Missing) {
-    let coordinators = BTreeSet::from_iter(groups.iter().map(|it| it.coordinator));
+    let coordinators = groups.iter().map(|it| it.coordinator).collect_set();
     let of_broker = async |broker| {
         let own = groups.iter().filter(|it| it.coordinator == broker);
         let names = Vec::from_iter(own.map(|it| &*it.listed.group_id));
@@ -171,7 +171,7 @@ async fn committed_offsets(
     };
     let answers = ask(&Vec::from_iter(coordinators), of_broker).await;
     (
-        answers.given.into_values().flatten().collect(),
+        answers.given.into_values().flatten().collect_map(),
         answers.missing,
     )
 }
@@ -186,8 +186,9 @@ async fn last_markers(
     let all = committed.values().flatten();
     let one_behind =
         all.filter(|(place, offset)| ends.get(place).map(|end| *end - **offset) == Some(1));
-    let one_behind =
-        BTreeMap::from_iter(one_behind.map(|(place, offset)| (place.clone(), *offset)));
+    let one_behind = one_behind
+        .map(|(place, offset)| (place.clone(), *offset))
+        .collect_map();
     let checks = one_behind.into_iter().take(MARKER_CHECKS_MAX);
     let checks = checks.map(|(place, offset): ((String, i32), Offset)| async move {
         let partition: TopicPartition = (place.0.as_str().into(), place.1);
@@ -201,7 +202,7 @@ async fn last_markers(
         .await
         .into_iter()
         .flatten()
-        .collect()
+        .collect_map()
 }
 
 /// Whether a transaction's marker is at this offset. `None` if the partition can't be read.

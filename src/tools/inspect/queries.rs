@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use klamm_client::{Admin, ClientError, GroupMembers, PartitionLag};
-use klamm_model::{Timestamp, TopicId};
+use klamm_model::{Collect, Timestamp, TopicId};
 use klamm_protocol::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};
 
 /// A worker repeats its error this often. After three times as long, that worker is taken to be gone.
@@ -84,7 +84,7 @@ impl Query<'_> {
         let own = reports.filter(|(key, _)| key.starts_with(&self.application));
         let reports = Vec::from_iter(own.map(|(_, report)| report));
         let members = group.iter().flat_map(|it| &it.members);
-        let workers = BTreeSet::from_iter(members.map(|it| &it.client_id)).len();
+        let workers = members.map(|it| &it.client_id).collect_set().len();
         let is_recent =
             |(_, at): &&(String, Timestamp)| Timestamp::now().0 - at.0 < 3 * ERROR_INTERVAL_MS;
         let (state, error) = match (
@@ -122,7 +122,10 @@ impl Query<'_> {
         };
         let unread = begun.iter().filter(|it| !is_announcement(it));
         let mut lag = unread.map(PartitionLag::records).sum::<Option<i64>>()?;
-        let begun = BTreeSet::from_iter(begun.iter().map(|it| (&*it.topic, it.partition)));
+        let begun = begun
+            .iter()
+            .map(|it| (&*it.topic, it.partition))
+            .collect_set();
         for topic in &self.inputs {
             let starts = admin.list_offsets(topic, EARLIEST_TIMESTAMP).await.ok()?;
             let ends = admin.list_offsets(topic, LATEST_TIMESTAMP).await.ok()?;

@@ -1,12 +1,12 @@
 //! What a cluster has in its bucket, and what it would lose without its disks.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde::Serialize;
 
 use crate::brokers;
 use klamm_client::{Admin, ClientError, TopicMetadata};
-use klamm_model::{BrokerId, TRANSACTIONS_TOPIC, Timestamp};
+use klamm_model::{BrokerId, Collect, TRANSACTIONS_TOPIC, Timestamp};
 use klamm_protocol::describe_remote::RemotePartition;
 
 /// The answers of all brokers together.
@@ -94,8 +94,11 @@ impl RemoteStatus {
 
     /// The partitions of these topics about which nothing is known, as `orders-0`.
     pub fn unreported(&self, topics: &[TopicMetadata]) -> Vec<String> {
-        let reported =
-            BTreeSet::from_iter(self.partitions.iter().map(|it| (&*it.topic, it.partition)));
+        let reported = self
+            .partitions
+            .iter()
+            .map(|it| (&*it.topic, it.partition))
+            .collect_set();
         let topics = topics.iter().filter(|it| &*it.name != TRANSACTIONS_TOPIC);
         let all =
             topics.flat_map(|topic| topic.partitions.iter().map(|it| (&*topic.name, it.index)));

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use klamm_model::{ACL_WILDCARD, ResourceType};
+use klamm_model::{ACL_WILDCARD, Collect, ResourceType};
 use klamm_model::{Acl, AclFilter, ErrorCode, Operation, PatternType, Permission, plural};
 
 use crate::cluster::Cluster;
@@ -29,7 +29,7 @@ impl AclSync {
         let wanted = at_source
             .iter()
             .filter(|acl| is_copied(acl, settings, report));
-        let mut wanted = BTreeSet::from_iter(wanted.cloned());
+        let mut wanted = wanted.cloned().collect_set();
         let of_cluster =
             (at_source.difference(&wanted)).filter(|it| it.resource_type == ResourceType::Cluster);
         if let count @ 1.. = of_cluster.count() {
@@ -62,7 +62,11 @@ impl AclSync {
         let (revoked, others): (Vec<_>, Vec<_>) =
             (at_target.difference(&at_source)).partition(|acl| self.copied.contains(acl));
         // Producers are stopped at the source by taking their rights, which they then need at the target.
-        let kept = BTreeSet::from_iter(revoked.iter().copied().filter_map(right_to_write));
+        let kept = revoked
+            .iter()
+            .copied()
+            .filter_map(right_to_write)
+            .collect_set();
         let missing = wanted.union(&kept).filter(|acl| !at_target.contains(acl));
         let missing = Vec::from_iter(missing.cloned());
         self.copied.extend(wanted.iter().cloned());
@@ -169,7 +173,7 @@ async fn cut_over_topics<'a>(
     target: &Cluster,
     acls: impl Iterator<Item = &'a Acl>,
 ) -> Result<BTreeSet<String>, Error> {
-    let names = BTreeSet::from_iter(acls.filter_map(topic_of));
+    let names = acls.filter_map(topic_of).collect_set();
     let names = Vec::from_iter(names.into_iter().map(Arc::from));
     let described = Configs::describe(target, None, &names).await?.into_iter();
     let cut_over =
@@ -181,7 +185,7 @@ async fn cut_over_topics<'a>(
 async fn describe(cluster: &Cluster) -> Result<Option<BTreeSet<Acl>>, Error> {
     let admin = cluster.client.admin();
     match admin.describe_acls(&AclFilter::default()).await {
-        Ok(acls) => Ok(Some(BTreeSet::from_iter(acls))),
+        Ok(acls) => Ok(Some(acls.into_iter().collect_set())),
         Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => Ok(None),
         Err(error) => Err(cluster.failed(error)),
     }

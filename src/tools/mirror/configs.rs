@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use klamm_client::{ClientError, ConfigChange, Resource};
-use klamm_model::{BrokerId, ErrorCode, MIRROR_CUT_OVER_CONFIG, MIRROR_SOURCE_CONFIG};
+use klamm_model::{BrokerId, Collect, ErrorCode, MIRROR_CUT_OVER_CONFIG, MIRROR_SOURCE_CONFIG};
 use klamm_protocol::describe_configs::{self, ConfigSource, RESOURCE_TOPIC};
 use klamm_protocol::incremental_alter_configs::AlterConfigOp;
 
@@ -181,7 +181,7 @@ impl ConfigSync {
             (name, self.sync(target, topic).await)
         });
         let mut refused = HashMap::new();
-        for (topic, result) in BTreeMap::from_iter(concurrently(each).await) {
+        for (topic, result) in concurrently(each).await.into_iter().collect_map() {
             let subject = format_args!("topic {topic}");
             match result {
                 Ok(not_taken) => {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use klamm_model::queue::DEAD_LETTER_TOPIC_CONFIG;
-use klamm_model::{MIRROR_CUT_OVER_CONFIG, plural};
+use klamm_model::{Collect, MIRROR_CUT_OVER_CONFIG, plural};
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
 
@@ -127,10 +127,10 @@ impl Cutover {
     async fn with_transactional_ids(&self, mut verdict: Verdict) -> Verdict {
         let open =
             (verdict.report.partitions()).filter(|(_, it)| it.source_stable_end < it.source_end);
-        let open = BTreeSet::from_iter(open.map(|(partition, _)| partition));
+        let open = open.map(|(partition, _)| partition).collect_set();
         let admin = self.mirror.source.client.admin();
         let transactions = admin.open_transactions(&open).await.unwrap_or_default();
-        let producers = BTreeSet::from_iter(transactions.iter().map(|it| it.producer.id));
+        let producers = transactions.iter().map(|it| it.producer.id).collect_set();
         for found in admin.transactions_of(&producers).await.unwrap_or_default() {
             let message = format!(
                 "transactional id {}: has an open transaction at the source",

@@ -5,7 +5,7 @@ use std::fmt::Display;
 use std::sync::Arc;
 
 use klamm_client::{GroupMember, TopicPartition};
-use klamm_model::{Offset, plural};
+use klamm_model::{Collect, Offset, plural};
 use serde::Serialize;
 
 use crate::groups::queues::QueueCopy;
@@ -173,6 +173,6 @@ impl Report {
 
     pub(crate) fn target_ends(&self) -> BTreeMap<TopicPartition, Offset> {
         let ends = self.partitions().map(|(key, it)| (key, it.target_end));
-        ends.collect()
+        ends.collect_map()
     }
 }

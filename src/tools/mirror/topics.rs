@@ -1,10 +1,10 @@
 //! Finds out what each selected topic is at the target, and creates the mirrors that are missing.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use klamm_client::{ClientError, NewTopic, Resource, TopicMetadata, TopicPartition};
-use klamm_model::{ErrorCode, Offset, TopicId};
+use klamm_model::{Collect, ErrorCode, Offset, TopicId};
 use klamm_model::{MIRROR_SOURCE_CONFIG, SCHEMAS_TOPIC};
 use klamm_protocol::incremental_alter_configs::AlterConfigOp;
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
@@ -145,7 +145,7 @@ impl Survey {
         }
         let names = at_source.topics.keys().chain(at_target.topics.keys());
         let mut topics = BTreeMap::new();
-        for name in BTreeSet::from_iter(names.cloned()) {
+        for name in names.cloned().collect_set() {
             let [source, target] =
                 [&mut at_source, &mut at_target].map(|it| it.topics.remove(&name));
             let standing = match (source.transpose(), target.transpose()) {

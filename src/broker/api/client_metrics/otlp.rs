@@ -6,6 +6,7 @@ use prost::{DecodeError, Message};
 
 use super::IDENTIFYING_LABELS;
 use klamm_engine::metadata::client_metrics::RequestedMetrics;
+use klamm_model::Collect;
 use klamm_protocol::describe_client_metrics::{Label, MetricValue};
 
 /// Each value has a copy of its metric's name.
@@ -125,7 +126,7 @@ fn labels(attributes: Vec<Attribute>) -> BTreeMap<String, String> {
         .filter(|(name, value)| {
             !name.is_empty() && !value.is_empty() && !IDENTIFYING_LABELS.contains(&&**name)
         })
-        .collect()
+        .collect_map()
 }
 
 fn identifier(text: &str) -> String {

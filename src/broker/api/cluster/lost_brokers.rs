@@ -13,7 +13,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::{Cluster, Session};
 use klamm_actors::peer::PeerHandle;
 use klamm_engine::metadata::NODE_LISTENER;
-use klamm_model::BrokerId;
+use klamm_model::{BrokerId, Collect};
 
 /// The timeout for the pings that check the other brokers.
 const PING_TIMEOUT: Duration = Duration::from_millis(20);
@@ -53,7 +53,7 @@ impl Cluster {
             log::debug!("responding before all partitions of lost brokers have new leaders");
         }
         lost.retain(PeerHandle::is_just_lost);
-        lost.iter().map(PeerHandle::node).collect()
+        lost.iter().map(PeerHandle::node).collect_set()
     }
 
     /// Returns when the broker is fenced, and so leads no partition, or when its link works again.

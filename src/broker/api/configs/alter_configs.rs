@@ -1,13 +1,11 @@
 //! AlterConfigs: replaces all configs of a topic, broker or group.
 
-use std::collections::BTreeMap;
-
 use super::config_resources::{Configs, ResourceChange, change, check_configs};
 use crate::{Cluster, Session, invalid, with_error};
 use klamm_engine::metadata::alter_configs::{ConfigChange, NewTopicConfigs};
 use klamm_engine::metadata::broker_configs::NewBrokerConfigs;
 use klamm_engine::metadata::change::{Change, Decided, Intent};
-use klamm_model::{BrokerId, Refusal};
+use klamm_model::{BrokerId, Collect, Refusal};
 use klamm_protocol::alter_configs::{
     AlterConfigsResource, AlterConfigsResourceResponse, Request, Response,
 };
@@ -42,7 +40,10 @@ impl Configs for Vec<(String, Option<String>)> {
     }
 
     fn into_changes(self, known: &[&str]) -> Vec<(String, ConfigChange)> {
-        let mut values = BTreeMap::from_iter(known.iter().map(|name| (name.to_string(), None)));
+        let mut values = known
+            .iter()
+            .map(|name| (name.to_string(), None))
+            .collect_map();
         values.extend(self);
         let change = |value: Option<String>| value.map_or(ConfigChange::Delete, ConfigChange::Set);
         Vec::from_iter(

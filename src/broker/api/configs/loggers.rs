@@ -1,7 +1,5 @@
 //! The log levels of this broker (KIP-412). As in Kafka, a change lasts until the broker restarts.
 
-use std::collections::BTreeSet;
-
 use log::LevelFilter;
 use serde_json::{Value, json};
 
@@ -9,7 +7,7 @@ use crate::{Session, invalid};
 use klamm_config::log_levels::{self, ROOT};
 use klamm_engine::metadata::alter_configs::ConfigChange;
 use klamm_engine::metadata::change::Intent;
-use klamm_model::{BrokerId, ErrorCode, Refusal};
+use klamm_model::{BrokerId, Collect, ErrorCode, Refusal};
 use klamm_protocol::describe_configs::{ConfigSource, ConfigType, DescribeConfigsResourceResult};
 use klamm_security::audit::{ChangeEvent, Outcome};
 
@@ -46,7 +44,11 @@ pub fn describe(
 ) -> Result<Vec<DescribeConfigsResourceResult>, Refusal> {
     check_broker(node, broker)?;
     let levels = log_levels::current();
-    let loggers = BTreeSet::from_iter(LOGGERS.iter().copied().chain(levels.overridden()));
+    let loggers = LOGGERS
+        .iter()
+        .copied()
+        .chain(levels.overridden())
+        .collect_set();
     let described = loggers
         .into_iter()
         .map(|logger| DescribeConfigsResourceResult {
@@ -122,7 +124,7 @@ fn check_room(new: &[NewLevel<'_>]) -> Result<(), Refusal> {
     let set = new
         .iter()
         .filter_map(|(logger, level)| level.and(Some(*logger)));
-    let overridden = BTreeSet::from_iter(levels.overridden().chain(set));
+    let overridden = levels.overridden().chain(set).collect_set();
     if overridden.len() > OVERRIDES_MAX || new.len() > OVERRIDES_MAX + LOGGERS.len() {
         return Err(invalid(format!(
             "At most {OVERRIDES_MAX} loggers can have a level of their own."

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::{Coordinators, Session};
 use klamm_engine::group::{self, Answer, FetchAnswer, FetchRequest, Stability};
-use klamm_model::{ErrorCode, Offset};
+use klamm_model::{Collect, ErrorCode, Offset};
 use klamm_security::audit::{ChangeEvent, ITEMS_MAX, PendingChanges, text};
 
 /// A topic's name and a partition's number.
@@ -29,7 +29,7 @@ pub async fn begin_deletion<'a>(
     if let Some(partitions) = partitions {
         event.name = "delete_offsets";
         event.details["partitions"] = partitions.iter().take(ITEMS_MAX + 1).map(name).collect();
-        offsets = (partitions.iter().filter_map(|it| offsets.remove_entry(it))).collect();
+        offsets = (partitions.iter().filter_map(|it| offsets.remove_entry(it))).collect_map();
     }
     let first = offsets.iter().take(ITEMS_MAX + 1);
     let offsets: Value = first.map(|(it, offset)| (name(it), offset.0)).collect();

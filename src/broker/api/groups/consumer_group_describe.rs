@@ -7,7 +7,7 @@ use crate::access::authorized_operations;
 use crate::{Coordinators, Session};
 use klamm_engine::group::{self, Answer, DescribedConsumer, DescribedConsumerGroup, Partitions};
 use klamm_engine::metadata::MetadataImage;
-use klamm_model::{ErrorCode, Operation, Refusal, Resource};
+use klamm_model::{Collect, ErrorCode, Operation, Refusal, Resource};
 use klamm_protocol::consumer_group_describe::{
     Assignment, CLASSIC_MEMBER, CONSUMER_MEMBER, DescribedGroup, Member, Request, Response,
     TopicPartitions,
@@ -93,7 +93,7 @@ fn assigned_topics(group: &DescribedGroup) -> BTreeSet<&str> {
     let members = group.members.iter();
     let assignments = members.flat_map(|member| [&member.assignment, &member.target_assignment]);
     let topics = assignments.flat_map(|assignment| &assignment.topic_partitions);
-    topics.map(|topic| &*topic.topic_name).collect()
+    topics.map(|topic| &*topic.topic_name).collect_set()
 }
 
 fn group(

@@ -8,7 +8,7 @@ use klamm_engine::group::Partitions;
 use klamm_engine::group::streams::{
     Copartitioning, Endpoint, InternalTopic, Role, Subtopology, TaskOffsets, Topology,
 };
-use klamm_model::{ErrorCode, Refusal};
+use klamm_model::{Collect, ErrorCode, Refusal};
 use klamm_protocol::streams_group_heartbeat::{self as wire, KeyValue, TaskIds, TaskOffset};
 
 pub fn read_topology(topology: wire::Topology) -> Result<Arc<Topology>, Refusal> {
@@ -105,7 +105,7 @@ pub fn read_offsets(offsets: Vec<TaskOffset>) -> TaskOffsets {
     offsets
         .into_iter()
         .filter_map(|it| Some(((it.subtopology_id.parse().ok()?, it.partition), it.offset)))
-        .collect()
+        .collect_map()
 }
 
 pub fn write_offsets(offsets: TaskOffsets) -> Vec<TaskOffset> {
@@ -123,7 +123,7 @@ pub fn read_pairs(pairs: Vec<KeyValue>) -> BTreeMap<Arc<str>, Arc<str>> {
     pairs
         .into_iter()
         .map(|it| (it.key.into(), it.value.into()))
-        .collect()
+        .collect_map()
 }
 
 pub fn write_pairs(pairs: &BTreeMap<Arc<str>, Arc<str>>) -> Vec<KeyValue> {

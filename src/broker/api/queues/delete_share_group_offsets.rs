@@ -1,12 +1,10 @@
 //! DeleteShareGroupOffsets: deletes the state that a share group without members has for some topics.
 
-use std::collections::BTreeSet;
-
 use serde_json::{Value, json};
 
 use super::delete_state;
 use crate::{Coordinators, Session, with_error};
-use klamm_model::{ErrorCode, Operation, Refusal, Resource};
+use klamm_model::{Collect, ErrorCode, Operation, Refusal, Resource};
 use klamm_protocol::delete_share_group_offsets::*;
 use klamm_security::audit::{ChangeEvent, ITEMS_MAX, text};
 
@@ -23,7 +21,7 @@ async fn delete(
     session.require(Operation::Delete, Resource::group(&request.group_id))?;
     let (image, group) = (coordinators.cluster.image(), request.group_id.into());
     let stored = coordinators.shares.list(&group).await?;
-    let stored = BTreeSet::from_iter(stored.iter().map(|it| it.partition.topic_id));
+    let stored = stored.iter().map(|it| it.partition.topic_id).collect_set();
     let find = |name: &str| {
         session.require(Operation::Read, Resource::topic(name))?;
         let id = image

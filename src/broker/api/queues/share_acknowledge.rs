@@ -10,7 +10,7 @@ use crate::records::current_leaders::CurrentLeaders;
 use crate::{Coordinators, Session, invalid, with_error};
 use klamm_engine::share::{Acknowledgements, Holder};
 use klamm_model::queue::AcknowledgeType;
-use klamm_model::{ErrorCode, Offset, Operation, PartitionId, Refusal, TopicId};
+use klamm_model::{Collect, ErrorCode, Offset, Operation, PartitionId, Refusal, TopicId};
 use klamm_protocol::leader::LeaderIdAndEpoch;
 use klamm_protocol::share_acknowledge::*;
 use klamm_protocol::share_fetch::OPEN_EPOCH;
@@ -109,7 +109,7 @@ pub(super) fn check(
     named
         .into_iter()
         .map(|(id, batches)| (id, check(id, batches)))
-        .collect()
+        .collect_map()
 }
 
 fn parse(batches: &[&AcknowledgementBatch]) -> Result<Acknowledgements, Refusal> {

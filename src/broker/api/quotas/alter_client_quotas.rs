@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, HashSet};
 use crate::{Cluster, Session, change_valid, invalid, with_error};
 use klamm_engine::metadata::alter_quotas::QuotaChange;
 use klamm_engine::metadata::change::{Change, Intent};
-use klamm_model::{QuotaEntity, QuotaKind, Refusal};
+use klamm_model::{Collect, QuotaEntity, QuotaKind, Refusal};
 use klamm_protocol::alter_client_quotas::{
     EntityData, EntryData, EntryResult, OpData, Request, Response,
 };
@@ -36,7 +36,7 @@ fn changes_by_entity(
     for entry in entries {
         let parts = entry.entity.iter();
         let named = parts.map(|it| (&*it.entity_type, it.entity_name.as_deref()));
-        match positions.entry(named.collect()) {
+        match positions.entry(named.collect_map()) {
             Entry::Vacant(position) => {
                 entities.push(entry.entity.clone());
                 changes.push(change(position.key(), &entry.ops).map_err(invalid));

@@ -6,7 +6,7 @@ use super::metadata::{describe_page, unknown_name};
 use crate::access::authorized_operations;
 use crate::{Cluster, Session};
 use klamm_engine::metadata::{MetadataImage, Partition};
-use klamm_model::{BrokerId, ErrorCode, Operation, Resource};
+use klamm_model::{BrokerId, Collect, ErrorCode, Operation, Resource};
 use klamm_protocol::describe_topic_partitions::{
     Cursor, DescribeTopicPartitionsResponsePartition, DescribeTopicPartitionsResponseTopic,
     Request, Response,
@@ -60,8 +60,15 @@ pub async fn answer(cluster: &Cluster, request: Request, session: &Session) -> R
 /// The requested topics from the cursor on, ordered by name.
 fn names<'a>(image: &'a MetadataImage, request: &'a Request) -> BTreeSet<&'a str> {
     let mut names: BTreeSet<&str> = match request.topics.is_empty() {
-        true => image.topics().map(|topic| topic.name.as_str()).collect(),
-        false => request.topics.iter().map(|topic| &*topic.name).collect(),
+        true => image
+            .topics()
+            .map(|topic| topic.name.as_str())
+            .collect_set(),
+        false => request
+            .topics
+            .iter()
+            .map(|topic| &*topic.name)
+            .collect_set(),
     };
     if let Some(cursor) = &request.cursor {
         names.retain(|name| *name >= &*cursor.topic_name);

@@ -20,7 +20,7 @@ use klamm_engine::metadata::delete_topics::TopicRef;
 use klamm_engine::metadata::elect_leaders::ElectionType;
 use klamm_engine::metadata::{ConfigKey, MetadataImage, Topic};
 use klamm_model::{
-    Acl, AclFilter, BrokerId, PatternFilter, RoleChange, TopicPartition, quota_value,
+    Acl, AclFilter, BrokerId, Collect, PatternFilter, RoleChange, TopicPartition, quota_value,
 };
 
 /// In place of the value of an unknown config. Klamm has no secret configs, but clients may try to set Kafka's.
@@ -268,7 +268,7 @@ fn shown(value: &str) -> String {
 
 fn all_shown(configs: &Configs) -> Configs {
     let show = |(name, value): (&String, &String)| (name.clone(), shown(value));
-    configs.iter().map(show).collect()
+    configs.iter().map(show).collect_map()
 }
 
 fn partition_before(image: &MetadataImage, name: &TopicPartition) -> Option<Value> {

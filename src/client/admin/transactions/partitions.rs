@@ -11,7 +11,7 @@ use crate::admin::{Admin, check_partition, only_result};
 use crate::cluster::leader_in;
 use crate::coordinator::Retries;
 use crate::{ClientError, TopicPartition};
-use klamm_model::{BrokerId, ErrorCode, Offset, ProducerIdentity, Timestamp};
+use klamm_model::{BrokerId, Collect, ErrorCode, Offset, ProducerIdentity, Timestamp};
 use klamm_protocol::{describe_producers, write_txn_markers};
 
 /// Between the two times that the coordinators are asked about a transaction. A broker that has just become a leader
@@ -94,13 +94,13 @@ impl Admin {
     ) -> Result<Vec<OpenTransaction>, ClientError> {
         let producer_ids = open.iter().map(|it| it.producer.id).collect();
         let known = self.transactions_of(&producer_ids).await?;
-        let known: BTreeMap<i64, _> = known.iter().map(|it| (it.producer.id, it)).collect();
+        let known = known.iter().map(|it| (it.producer.id, it)).collect_map();
         open.retain(|it| {
             !known
                 .get(&it.producer.id)
                 .is_some_and(|known| it.is_part_of(known))
         });
-        let denied: BTreeSet<_> = open.iter().map(OpenTransaction::start).collect();
+        let denied = open.iter().map(OpenTransaction::start).collect_set();
         let partitions = open.iter().map(OpenTransaction::key).collect();
         let mut still_open = self.open_transactions(&partitions).await?;
         still_open.retain(|it| denied.contains(&it.start()));

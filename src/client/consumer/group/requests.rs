@@ -17,7 +17,7 @@ use crate::consumer_protocol::{
 use crate::coordinator::{Coordinator, refused};
 use crate::groups::{committed_offsets, offset_fetch_code, offset_fetch_request};
 use crate::{Client, ClientError};
-use klamm_model::ErrorCode;
+use klamm_model::{Collect, ErrorCode};
 use klamm_protocol::offset_fetch::OffsetFetchRequestTopic;
 use klamm_protocol::sync_group::SyncGroupRequestAssignment;
 use klamm_protocol::{Opaque, heartbeat, join_group, leave_group, offset_fetch, sync_group};
@@ -114,7 +114,7 @@ impl GroupRequests {
         let topics = members
             .iter()
             .flat_map(|member| &member.subscription.topics);
-        let topics: BTreeSet<Arc<str>> = topics.cloned().collect();
+        let topics = topics.cloned().collect_set();
         let counts = count_partitions(&self.committer.shared.client, topics).await?;
         if leader.skips_assignment {
             return Ok((Vec::new(), counts));
@@ -236,7 +236,7 @@ pub(super) async fn fetch_offsets(
     let answer = coordinator.call::<offset_fetch::Api>(&request, Duration::ZERO, offset_fetch_code);
     let answer = committed_offsets(group, answer.await?)?.into_iter();
     let named = answer.map(|((topic, partition), offset)| ((topic.into(), partition), offset));
-    Ok(named.collect())
+    Ok(named.collect_map())
 }
 
 /// A member with an invalid subscription gets no partitions.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Key, Needs, PartitionRequest, Phase, State, out_of_range};
 use crate::ClientError;
 use crate::consumer::OffsetReset;
-use klamm_model::Offset;
+use klamm_model::{Collect, Offset};
 
 /// The progress in one partition.
 #[derive(Debug)]
@@ -114,7 +114,7 @@ impl State {
 
     /// All assigned partitions.
     pub fn assigned(&self) -> BTreeSet<Key> {
-        self.partitions.keys().cloned().collect()
+        self.partitions.keys().cloned().collect_set()
     }
 
     /// Counts all records that were returned so far as processed.
@@ -137,7 +137,7 @@ impl State {
         });
         all.filter(|(_, offset, committed)| *offset >= Offset::ZERO && *committed != Some(*offset))
             .map(|(key, offset, _)| (key.clone(), offset))
-            .collect()
+            .collect_map()
     }
 
     /// Records a successful commit.

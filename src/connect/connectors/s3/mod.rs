@@ -17,7 +17,7 @@ mod tests;
 mod time;
 
 use std::cmp::Ordering;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::future::Future;
 use std::time::{Duration, Instant};
 
@@ -26,6 +26,7 @@ use klamm_connect::{
     ConfigError, Connector, Error, ErrorKind, Plugin, Positions, Record, Result, Sandbox, Schema,
     Settings, Sink, TaskContext, TopicPartition, async_trait,
 };
+use klamm_model::Collect;
 use tokio::task::spawn_blocking;
 
 use batch::{Batch, Entry, Rotation};
@@ -237,7 +238,7 @@ impl Sink for S3Sink {
 
     async fn flush(&mut self, positions: &mut Positions) -> Result<()> {
         let now = Instant::now();
-        let mut positions: BTreeMap<_, _> = positions.iter_mut().collect();
+        let mut positions = positions.iter_mut().collect_map();
         let partitions = self.partitions.iter_mut();
         let flushes = partitions.map(|(id, partition)| partition.flush(positions.remove(id), now));
         concurrently(flushes.collect()).await?;
@@ -251,7 +252,7 @@ impl Sink for S3Sink {
     }
 
     async fn close(&mut self, partitions: &[TopicPartition]) -> Result<()> {
-        let closed: BTreeSet<_> = partitions.iter().collect();
+        let closed = partitions.iter().collect_set();
         self.partitions.retain(|id, _| !closed.contains(id));
         self.recount();
         Ok(())

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use klamm_connect::{ConfigError, Settings, SinkFactory};
-use klamm_model::{CONNECT_OFFSETS_TOPIC, CONNECT_TOPIC, Isolation, TopicName};
+use klamm_model::{CONNECT_OFFSETS_TOPIC, CONNECT_TOPIC, Collect, Isolation, TopicName};
 use klamm_transforms::Pattern;
 
 use super::keys::{GROUP_ID, TOPICS, TOPICS_REGEX};
@@ -98,7 +98,7 @@ impl SinkConfig {
 
 impl Topics {
     fn new(keys: &Settings) -> Result<Topics, ConfigError> {
-        let named: BTreeSet<String> = keys.list(TOPICS).map(str::to_owned).collect();
+        let named = keys.list(TOPICS).map(str::to_owned).collect_set();
         match (named.is_empty(), keys.get(TOPICS_REGEX)) {
             (true, None) => Err(ConfigError::new(
                 TOPICS,

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use super::{GroupAssignment, GroupSpec};
 use crate::group::Partitions;
+use klamm_model::Collect;
 
 pub fn assign(group: &GroupSpec<'_>) -> GroupAssignment {
     let empty = group
@@ -41,10 +42,10 @@ fn balance(shares: &mut [BTreeSet<i32>], partitions: usize) {
             .copied()
             .filter(has_room)
             .take(quota(rank))
-            .collect();
+            .collect_set();
         share.iter().for_each(|it| readers[*it as usize] += 1);
     }
-    let mut by_readers = BTreeSet::from_iter(readers.into_iter().zip(0..));
+    let mut by_readers = readers.into_iter().zip(0..).collect_set();
     for (rank, share) in shares.iter_mut().enumerate() {
         let others = by_readers.iter().filter(|(_, it)| !share.contains(it));
         for (readers, partition) in Vec::from_iter(others.take(quota(rank) - share.len()).copied())

@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use super::{GroupAssignment, GroupSpec, MemberSpec};
 use crate::group::MemberId;
 use crate::group::consumer::Partitions;
-use klamm_model::TopicId;
+use klamm_model::{Collect, TopicId};
 
 /// A member's position in the order of member ids.
 type Index = usize;
@@ -213,7 +213,7 @@ impl<'a> Plan<'a> {
     /// Whether any member is in the same rack as a replica.
     fn knows_racks(&self) -> bool {
         let racks = self.group.topics.values().flatten().flatten();
-        let racks: BTreeSet<&str> = racks.copied().collect();
+        let racks = racks.copied().collect_set();
         let mut members = self.group.members.values();
         members.any(|member| member.rack.is_some_and(|rack| racks.contains(rack)))
     }
@@ -272,6 +272,6 @@ impl<'a> Plan<'a> {
             });
             all.collect::<Partitions>()
         });
-        self.ids.into_iter().cloned().zip(owned).collect()
+        self.ids.into_iter().cloned().zip(owned).collect_map()
     }
 }

@@ -23,7 +23,7 @@ use super::settings::Timing;
 use super::stored::{ClassicMember, MemberMetadata, MemberState};
 use super::{ConsumerMember, ConsumerState, Partitions};
 use crate::metadata::MetadataImage;
-use klamm_model::{ErrorCode, Refusal};
+use klamm_model::{Collect, ErrorCode, Refusal};
 use klamm_wire::consumer_protocol::{CONSUMER, Subscription, encode_assignment};
 
 /// The member's session timeout, in milliseconds.
@@ -122,7 +122,7 @@ fn metadata(request: &JoinRequest, sent: &Subscription<'_>) -> MemberMetadata {
         rack: sent.rack.map(Into::into),
         client_id: request.client_id.clone(),
         client_host: request.client_host.clone(),
-        topic_names: sent.topics.iter().map(|name| (*name).into()).collect(),
+        topic_names: sent.topics.iter().map(|name| (*name).into()).collect_set(),
         topic_regex: None,
         rebalance_timeout_ms: request.rebalance_ms(),
         assignor: None,

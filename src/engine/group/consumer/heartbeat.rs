@@ -19,7 +19,7 @@ use super::subscription::{compile, is_resolved, metadata_hash, resolve};
 use super::target::retarget;
 use super::{ConsumerMember, ConsumerSettings};
 use crate::group::GroupProtocol;
-use klamm_model::{ErrorCode, Refusal};
+use klamm_model::{Collect, ErrorCode, Refusal};
 
 pub(super) type HeartbeatResult = Result<ConsumerHeartbeatAnswer, Refusal>;
 
@@ -250,7 +250,7 @@ pub(super) fn updated_metadata(
         client_id: request.client_id.clone(),
         client_host: request.client_host.clone(),
         topic_names: match names {
-            Some(names) => names.iter().cloned().collect(),
+            Some(names) => names.iter().cloned().collect_set(),
             None => before.topic_names.clone(),
         },
         topic_regex: match request.topic_regex.as_deref() {

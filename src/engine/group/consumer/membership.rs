@@ -11,7 +11,7 @@ use super::subscription::resolve;
 use super::target::retarget;
 use super::{ConsumerMember, Partitions};
 use crate::group::Answer;
-use klamm_model::{ErrorCode, Refusal};
+use klamm_model::{Collect, ErrorCode, Refusal};
 
 /// Checks that the client is a member or may become one. A restarted static member replaces its previous member id.
 pub(super) fn admit(
@@ -161,7 +161,12 @@ pub(super) fn leave(
                 epoch: STATIC_LEAVE_EPOCH,
                 revoking: Partitions::default(),
                 // The member's epochs start at 0 again when it returns.
-                since: member.current.assigned.iter().map(|it| (it, 0)).collect(),
+                since: member
+                    .current
+                    .assigned
+                    .iter()
+                    .map(|it| (it, 0))
+                    .collect_map(),
                 ..member.current.clone()
             };
             draft.record(ConsumerRecord::Current(id.clone(), Some(current)));

@@ -21,7 +21,7 @@ use super::stored::{
 };
 use super::{ConsumerState, Partitions};
 use crate::metadata::MetadataImage;
-use klamm_model::{ErrorCode, Refusal, Timestamp};
+use klamm_model::{Collect, ErrorCode, Refusal, Timestamp};
 use klamm_wire::consumer_protocol::{CONSUMER, NamedPartitions, Subscription, decode_assignment};
 
 /// The records that must be written before a consumer group of this name can start.
@@ -124,7 +124,7 @@ fn convert<T>(
         rack: sent.rack.map(Into::into),
         client_id: member.client_id.clone(),
         client_host: member.client_host.clone(),
-        topic_names: sent.topics.iter().map(|name| (*name).into()).collect(),
+        topic_names: sent.topics.iter().map(|name| (*name).into()).collect_set(),
         topic_regex: None,
         rebalance_timeout_ms: member.rebalance_timeout_ms,
         assignor: None,
@@ -138,7 +138,7 @@ fn convert<T>(
         epoch: group.generation,
         previous_epoch: group.generation,
         state: MemberState::Stable,
-        since: owned.iter().map(|it| (it, group.generation)).collect(),
+        since: owned.iter().map(|it| (it, group.generation)).collect_map(),
         assigned: owned,
         revoking: Partitions::default(),
     };

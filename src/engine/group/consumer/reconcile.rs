@@ -10,7 +10,7 @@
 
 use super::Partitions;
 use super::stored::{AssignmentEpochs, CurrentAssignment, MemberState};
-use klamm_model::TopicId;
+use klamm_model::{Collect, TopicId};
 
 /// A target assignment, and the group epoch that it was computed for.
 #[derive(Clone, Copy, Debug)]
@@ -69,7 +69,7 @@ pub(super) fn reconcile(
     let since = |partitions: &Partitions| -> AssignmentEpochs {
         let all = partitions.iter();
         all.filter_map(|place| Some((place, *current.since.get(&place)?)))
-            .collect()
+            .collect_map()
     };
     let never_took_them = matches!(owned, Owned::Begins(_)) && owned.lacks(&revoking);
     if !revoking.is_empty() && !never_took_them {

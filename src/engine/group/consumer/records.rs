@@ -17,7 +17,7 @@ use super::stored::{
     MemberState, ResolvedRegex, TargetEpoch,
 };
 use crate::group::records::read_tag;
-use klamm_model::Timestamp;
+use klamm_model::{Collect, Timestamp};
 use klamm_wire::fields::{Reader, put_string};
 use klamm_wire::flexible::{
     put_array, put_compact, put_compact_bytes, put_compact_nullable, put_tagged,
@@ -195,7 +195,7 @@ fn member_metadata(value: &mut Reader<'_>) -> Result<MemberMetadata, String> {
             let names = value.array("subscribed_topic_names", |value| {
                 value.compact("a subscribed topic's name")
             })?;
-            names.into_iter().collect()
+            names.into_iter().collect_set()
         },
         topic_regex: value.compact_nullable("subscribed_topic_regex")?,
         rebalance_timeout_ms: value.i32("rebalance_timeout_ms")?,
@@ -286,7 +286,7 @@ fn put_regex(out: &mut Vec<u8>, resolved: &ResolvedRegex) {
 fn resolved_regex(value: &mut Reader<'_>) -> Result<ResolvedRegex, String> {
     let topics = value.array("topics", |value| value.compact("a topic's name"))?;
     let resolved = ResolvedRegex {
-        topics: topics.into_iter().collect(),
+        topics: topics.into_iter().collect_set(),
         version: value.i64("version")?,
         timestamp: Timestamp(value.i64("timestamp")?),
     };

@@ -9,6 +9,7 @@ use super::partition_fields::{put_partitions, read_partitions};
 use super::records::{VALUE_VERSION, decode_value, target, target_epoch};
 use super::{ConsumerRecord, CurrentAssignment, GroupEpoch, MemberMetadata};
 use crate::group::{GroupId, GroupRecord, MemberId};
+use klamm_model::Collect;
 use klamm_wire::fields::Reader;
 use klamm_wire::flexible::{put_array, put_compact, put_compact_nullable, put_tagged};
 
@@ -87,7 +88,7 @@ fn member_metadata(value: &mut Reader<'_>) -> Result<MemberMetadata, String> {
         topic_names: value
             .array("subscribed_topic_names", |it| it.compact("a topic's name"))?
             .into_iter()
-            .collect(),
+            .collect_set(),
         ..MemberMetadata::default()
     })
 }

@@ -11,7 +11,7 @@ use super::stored::{
     TargetEpoch,
 };
 use super::streams::Topology;
-use klamm_model::{Timestamp, TopicId};
+use klamm_model::{Collect, Timestamp, TopicId};
 
 /// A member, built from two kinds of records.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -160,7 +160,7 @@ impl ConsumerState {
         let members = self.members.values();
         members
             .flat_map(|member| self.topic_names_of(&member.metadata))
-            .collect()
+            .collect_set()
     }
 
     pub fn state(&self) -> ConsumerGroupState {

@@ -8,7 +8,7 @@
 //! With ACLs, an expression has only the topics that all its members may describe. It is resolved again before a
 //! heartbeat is answered, if that has a new sender or the ACLs have changed. So no member is assigned another topic.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use regex::Regex;
@@ -17,7 +17,7 @@ use super::ConsumerState;
 use super::draft::{Draft, Moment};
 use super::stored::{ConsumerRecord, ResolvedRegex};
 use crate::metadata::{MetadataImage, Topic};
-use klamm_model::{ACL_WILDCARD, Refusal};
+use klamm_model::{ACL_WILDCARD, Collect, Refusal};
 
 /// Compiles an expression for topic names.
 pub(super) fn compile(expression: &str) -> Result<Regex, Refusal> {
@@ -29,7 +29,7 @@ pub(super) fn compile(expression: &str) -> Result<Regex, Refusal> {
 pub(super) fn resolve(draft: &mut Draft, moment: Moment<'_>) {
     let members = draft.state().members().values();
     let used = members.filter_map(|member| member.metadata.topic_regex.clone());
-    let used: BTreeSet<Arc<str>> = used.filter(|regex| !regex.is_empty()).collect();
+    let used = used.filter(|regex| !regex.is_empty()).collect_set();
     let known = draft.state().regexes().keys();
     let unused: Vec<Arc<str>> = known
         .filter(|regex| !used.contains(*regex))
@@ -45,7 +45,7 @@ pub(super) fn resolve(draft: &mut Draft, moment: Moment<'_>) {
         let is_meant = |name: &str| compiled.as_ref().is_some_and(|regex| regex.is_match(name));
         let names = moment.image.topics().map(|topic| &topic.name);
         let names = names.filter(|name| is_meant(name.as_str()));
-        let mut topics: BTreeSet<Arc<str>> = names.map(|name| name.clone().into()).collect();
+        let mut topics: BTreeSet<Arc<str>> = names.map(|name| name.clone().into()).collect_set();
         retain_visible(&mut topics, &regex, draft.state(), moment);
         let known = draft.state().regexes().get(&regex);
         if known.is_none_or(|known| known.topics != topics) {
@@ -76,7 +76,7 @@ fn retain_visible(
     let mut acls = moment.image.access().acls().iter();
     let by_address = acls.any(|acl| acl.host.as_str() != ACL_WILDCARD);
     let keyed = viewers.map(|viewer| (viewer.map(|it| it.key(by_address)), viewer));
-    let distinct: BTreeMap<_, _> = keyed.collect();
+    let distinct = keyed.collect_map();
     let before = state.regexes().get(regex);
     topics.retain(|topic| {
         distinct.values().all(|viewer| match viewer {
@@ -90,7 +90,7 @@ fn retain_visible(
 pub(super) fn is_resolved(state: &ConsumerState) -> bool {
     let members = state.members().values();
     let used = members.filter_map(|member| member.metadata.topic_regex.as_ref());
-    let used: BTreeSet<&Arc<str>> = used.filter(|regex| !regex.is_empty()).collect();
+    let used = used.filter(|regex| !regex.is_empty()).collect_set();
     used.into_iter().eq(state.regexes().keys())
 }
 
@@ -126,7 +126,7 @@ pub(super) fn racks_of<'a>(
         let brokers = partition.replicas.iter().filter_map(|id| image.broker(*id));
         brokers
             .filter_map(|broker| broker.rack.as_deref())
-            .collect()
+            .collect_set()
     })
 }
 

@@ -12,7 +12,7 @@ use super::{ConsumerSettings, ConsumerState, Partitions};
 use crate::group::GroupProtocol;
 use crate::group::assignor::shared;
 use crate::metadata::Topic;
-use klamm_model::TopicId;
+use klamm_model::{Collect, TopicId};
 
 /// The assignor that most members request. If no member requests one, the first in the configuration.
 pub(super) fn assignor_of(state: &ConsumerState, settings: &ConsumerSettings) -> Assignor {
@@ -63,7 +63,7 @@ fn spec<'a>(state: &'a ConsumerState, moment: Moment<'a>) -> GroupSpec<'a> {
         let spec = MemberSpec {
             instance: member.metadata.instance.as_deref(),
             rack: member.metadata.rack.as_deref(),
-            topics: mine.iter().map(|topic| topic.id).collect(),
+            topics: mine.iter().map(|topic| topic.id).collect_set(),
             before: Partitions::clone(&state.target(id.as_str())),
         };
         members.insert(id, spec);
@@ -74,6 +74,6 @@ fn spec<'a>(state: &'a ConsumerState, moment: Moment<'a>) -> GroupSpec<'a> {
     });
     GroupSpec {
         members,
-        topics: racks.collect(),
+        topics: racks.collect_map(),
     }
 }

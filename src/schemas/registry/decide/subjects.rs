@@ -1,6 +1,6 @@
 //! Requests for subjects and their versions that change nothing.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use super::View;
 use crate::answer::Described;
@@ -9,6 +9,7 @@ use crate::{
     Answer, ApiError, Deleted, Filter, Page, Presentation, Registry, SubjectVersion, VersionId,
     names,
 };
+use klamm_model::Collect;
 
 impl Registry {
     pub(super) fn list_subjects(
@@ -72,10 +73,10 @@ impl Registry {
         let referrers = self
             .state
             .referrers(&subject.into(), version.number, deleted);
-        let ids: BTreeSet<(&str, u32)> = referrers
+        let ids = referrers
             .filter(|(subject, _)| view.shows(subject))
             .map(|(subject, version)| (names::context(subject), version.id))
-            .collect();
+            .collect_set();
         Answer::json(&page.of(ids.into_iter().map(|(_, id)| id)))
     }
 

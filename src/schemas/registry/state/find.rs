@@ -10,6 +10,7 @@ use crate::content::Guid;
 use crate::names::{self, ANY_CONTEXT, DEFAULT_CONTEXT, GLOBAL};
 use crate::records::{Key, NoopValue, Record};
 use crate::{ApiError, Config, Mode, SchemaReference};
+use klamm_model::Collect;
 
 /// Where a version is, or would be.
 pub(super) fn place(versions: &[Version], number: u32) -> Result<usize, usize> {
@@ -218,7 +219,7 @@ impl State {
             let contexts = self.contexts.iter();
             let unused = contexts.filter(|(_, it)| !it.versions(it.id_max).any(is_live));
             let max_ids = unused.map(|(name, context)| (name.clone(), context.id_max));
-            let max_ids = max_ids.collect();
+            let max_ids = max_ids.collect_map();
             records.insert(0, Key::Noop.with(&NoopValue { max_ids })?);
         }
         Ok(records)

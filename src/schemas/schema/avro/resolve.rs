@@ -8,6 +8,7 @@ use super::AvroSchema;
 use super::compare::{names_match, reads};
 use super::types::{Field, Kind, Origin, Primitive, Record, Type, TypeId, Types};
 use crate::SchemaError;
+use klamm_model::Collect;
 
 /// Only thousands of types with the same short name have more.
 const PAIRS_MAX: usize = 100_000;
@@ -108,7 +109,7 @@ impl<'a> Resolver<'a> {
                 let unknown = symbols.symbols.difference(&known.symbols).cloned();
                 symbols.replaced = unknown
                     .filter_map(|it| Some((it, known.default.clone()?)))
-                    .collect();
+                    .collect_map();
             }
             // The writer's unit or scale says what the number means.
             _ if written.meaning().is_some() && wanted.meaning().is_some() => {}

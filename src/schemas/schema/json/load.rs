@@ -7,6 +7,7 @@ use super::graph::{Criterion, Graph, Kind, Member, Schema, SchemaId};
 use super::keywords::{Draft, Keyword, Keywords, OF_ARRAYS, OF_NUMBERS, OF_OBJECTS, OF_STRINGS};
 use super::library::{Library, Place, Target};
 use crate::{Checks, SchemaError};
+use klamm_model::Collect;
 
 /// Only the parts that the schema uses are checked, as in Confluent's registry.
 pub(super) fn load(library: &Library, checks: Checks) -> Result<Graph, SchemaError> {
@@ -180,7 +181,9 @@ impl<'a> Loader<'a> {
         let document = &self.library.text(source.place).document;
         let text = |node: NodeId| Box::from(document.write(node, Form::Equal));
         if let Some(items) = self.items(source, Keyword::Enum)? {
-            kinds.push(Kind::Enum(items.iter().map(|node| text(*node)).collect()));
+            kinds.push(Kind::Enum(
+                items.iter().map(|node| text(*node)).collect_set(),
+            ));
         }
         if let Some(node) = source.keywords.get(Keyword::Const) {
             kinds.push(Kind::Const(text(node)));

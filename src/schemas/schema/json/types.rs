@@ -9,6 +9,7 @@ use super::library::Place;
 use super::load::{Loaded, Loader, Source};
 use super::pattern::{self, Pattern};
 use crate::SchemaError;
+use klamm_model::Collect;
 use klamm_value::Digits;
 
 impl<'a> Loader<'a> {
@@ -228,7 +229,7 @@ impl<'a> Loader<'a> {
         let members = self.members(source, keyword)?.iter();
         let schema =
             |(name, node): &(Box<str>, NodeId)| (name.clone(), self.schema_at(source.at(*node)));
-        Ok(members.map(schema).collect())
+        Ok(members.map(schema).collect_map())
     }
 
     fn others(&mut self, source: &Source, additional: Keyword, unevaluated: Keyword) -> Others {

@@ -4,6 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use klamm_model::Collect;
+
 /// The target of a name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Node {
@@ -38,7 +40,7 @@ impl Names {
             Node::File(number) => Some(*number),
             Node::Dir => None,
         };
-        self.0.values().filter_map(number).collect()
+        self.0.values().filter_map(number).collect_set()
     }
 
     /// All paths below `dir`, at any depth, and `dir` itself.

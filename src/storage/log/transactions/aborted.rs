@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use crate::log::producer_state::is_in_transaction;
-use klamm_model::Offset;
+use klamm_model::{Collect, Offset};
 use klamm_record::BatchHeader;
 
 /// How many transactions share an allocation. It is also the most that a change copies.
@@ -134,7 +134,11 @@ impl AbortedTransactions {
     pub fn batches(&self, from: Offset, to: Offset) -> AbortedBatches {
         let entry = |it: AbortedTransaction| ((it.producer_id, it.marker_offset), it.first_offset);
         AbortedBatches {
-            first_offsets: self.overlapping(from, to).into_iter().map(entry).collect(),
+            first_offsets: self
+                .overlapping(from, to)
+                .into_iter()
+                .map(entry)
+                .collect_map(),
         }
     }
 

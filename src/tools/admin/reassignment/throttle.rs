@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::placement::Placement;
 use klamm_client::{Admin, ClientError, ConfigChange, Reassigning, Resource};
-use klamm_model::{BrokerId, ErrorCode};
+use klamm_model::{BrokerId, Collect, ErrorCode};
 use klamm_protocol::describe_configs::ConfigSource;
 use klamm_protocol::incremental_alter_configs::AlterConfigOp;
 
@@ -44,7 +44,7 @@ pub async fn set_throttle(
     }
     let moves = moves(planned, &moving, &current);
     let involved = moves.iter().flat_map(|one| one.from.iter().chain(&one.to));
-    let involved: BTreeSet<BrokerId> = involved.copied().collect();
+    let involved = involved.copied().collect_set();
     for broker in &involved {
         let rates = RATES.map(|name| set_config(name, rate.to_string()));
         admin
@@ -102,7 +102,10 @@ pub async fn remove_throttles(
         .chunk_by(|a, b| a.topic == b.topic)
     {
         let replicas = throttled_replicas(admin, &moving[0].topic).await?;
-        let partitions = BTreeSet::from_iter(replicas.iter().filter_map(|it| it.split(':').next()));
+        let partitions = replicas
+            .iter()
+            .filter_map(|it| it.split(':').next())
+            .collect_set();
         let is_throttled = |it: &Reassigning| partitions.contains(&*it.partition.to_string());
         if partitions.contains("*") || moving.iter().any(is_throttled) {
             return Ok(Throttles::InUse);

@@ -13,7 +13,7 @@ use crate::output::{inform, named, partitions, print};
 use klamm_admin::AdminError;
 use klamm_admin::brokers::BROKER_TIMEOUT;
 use klamm_client::{Admin, PartitionMetadata, Resource, TopicMetadata};
-use klamm_model::{BrokerId, ErrorCode};
+use klamm_model::{BrokerId, Collect, ErrorCode};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// How many partitions a message names.
@@ -66,7 +66,7 @@ async fn obstacles(args: &Args, admin: &Admin) -> Result<Vec<String>, CliError> 
         Err(error) => return Ok(vec![error.to_string()]),
     };
     let brokers = admin.describe_brokers(BROKER_TIMEOUT).await?.brokers;
-    let stopping = BTreeSet::from_iter(args.nodes.iter().copied().map(BrokerId));
+    let stopping = args.nodes.iter().copied().map(BrokerId).collect_set();
     let known = Vec::from_iter(brokers.iter().map(|it| it.broker_id));
     if let Some(unknown) = stopping.iter().find(|id| !known.contains(id)) {
         return Err(AdminError::UnknownBroker(*unknown, known).into());
@@ -75,7 +75,7 @@ async fn obstacles(args: &Args, admin: &Admin) -> Result<Vec<String>, CliError> 
     let running = brokers
         .iter()
         .filter(|it| it.process_id != 0 && !it.is_fenced);
-    let running = BTreeSet::from_iter(running.map(|it| it.broker_id));
+    let running = running.map(|it| it.broker_id).collect_set();
     let stop = Stop {
         remaining: &running - &stopping,
         stopping,

@@ -10,7 +10,7 @@ use crate::connection::Bootstrap;
 use crate::error::CliError;
 use crate::output::{Output, Text, counted, inform, partitions, size};
 use klamm_client::{Admin, ClientError, PartitionMetadata};
-use klamm_model::{BrokerId, ErrorCode, Offset};
+use klamm_model::{BrokerId, Collect, ErrorCode, Offset};
 use klamm_protocol::describe_integrity::{DAMAGED, Finding, UNCHECKED};
 use klamm_protocol::verify_log::{Request, Response};
 
@@ -132,7 +132,7 @@ impl Verification {
         loop {
             let part = self.admin.verify_log(broker, request).await?;
             let unchecked = part.findings.iter().filter(|it| it.kind == UNCHECKED);
-            let unchecked = BTreeSet::from_iter(unchecked.map(|it| it.broker_id));
+            let unchecked = unchecked.map(|it| it.broker_id).collect_set();
             // Damage may be repaired before the next attempt, and would then go unreported.
             let has_other_findings = part.findings.len() > unchecked.len();
             if has_other_findings || unchecked.is_subset(&self.unavailable) {

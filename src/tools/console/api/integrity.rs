@@ -1,6 +1,6 @@
 //! What the nodes have found in their logs, for the overview.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -9,7 +9,7 @@ use serde::Serialize;
 use tokio::time::timeout;
 
 use crate::call::Call;
-use klamm_model::{BrokerId, Operation, Resource, plural};
+use klamm_model::{BrokerId, Collect, Operation, Resource, plural};
 use klamm_protocol::describe_integrity::{DAMAGED, DIVERGED, Response};
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
@@ -69,7 +69,7 @@ impl Integrity {
         for (kind, verb, remedy) in kinds {
             for (node, answer) in &self.0 {
                 let found = Vec::from_iter(answer.findings.iter().filter(|it| it.kind == kind));
-                let topics = BTreeSet::from_iter(found.iter().map(|it| it.topic.clone()));
+                let topics = found.iter().map(|it| it.topic.clone()).collect_set();
                 if !found.is_empty() {
                     let text = format!(
                         "Node {node} {verb} in {}.",

@@ -15,7 +15,7 @@ use klamm_client::{ConsumerConfig, Isolation, OffsetReset, ProducerRecord, Start
 use klamm_inspect::commands::Command;
 use klamm_inspect::queries::{self, Report, State, application};
 use klamm_inspect::records::readable_ranges;
-use klamm_model::{ErrorCode, Offset, Operation, Resource, SQL_PREFIX, TopicId};
+use klamm_model::{Collect, ErrorCode, Offset, Operation, Resource, SQL_PREFIX, TopicId};
 
 /// Whoever may write these topics could fill them with anything.
 const JOURNAL_BYTES_MAX: usize = 64 << 20;
@@ -86,9 +86,9 @@ async fn all(call: &Call, detail: Detail) -> Result<Vec<Query>> {
     let mut all = Vec::new();
     for prefix in prefixes {
         let reports = read(call, &format!("{prefix}reports")).await?.0.into_iter();
-        let reports = BTreeMap::from_iter(
-            reports.filter_map(|(key, it)| Some((key, Report::deserialize(it).ok()?))),
-        );
+        let reports = reports
+            .filter_map(|(key, it)| Some((key, Report::deserialize(it).ok()?)))
+            .collect_map();
         for (name, definition) in read(call, &format!("{prefix}queries")).await?.0 {
             if let Ok(definition) = Definition::deserialize(definition) {
                 all.push(describe(call, prefix, name, definition, &reports, detail).await?);

@@ -13,7 +13,7 @@ use serde::Serialize;
 use crate::usage::Usage;
 use klamm_admin::transactions::find_unstable;
 use klamm_client::{Admin, GroupMembers, PartitionLag, TopicPartition};
-use klamm_model::{BrokerId, Offset};
+use klamm_model::{BrokerId, Collect, Offset};
 use klamm_protocol::describe_group_history::{LagSample, LaggingPartition};
 use klamm_protocol::list_offsets::EARLIEST_TIMESTAMP;
 
@@ -111,10 +111,10 @@ async fn starts(admin: &Admin, partitions: &[PartitionLag]) -> BTreeMap<TopicPar
         .filter(|it| it.end.is_ok() && it.records() != Some(0));
     let wanted = unfinished.map(|it| ((it.topic.clone(), it.partition), EARLIEST_TIMESTAMP));
     let found = admin
-        .find_online_offsets(wanted.collect())
+        .find_online_offsets(wanted.collect_map())
         .await
         .into_iter();
     found
         .filter_map(|(it, start)| Some((it, start.ok()?)))
-        .collect()
+        .collect_map()
 }

@@ -1,11 +1,9 @@
 //! The rules for committed offsets that are missing or point outside their logs, so that the lag says little.
 
-use std::collections::BTreeSet;
-
 use super::rules::{first_lines, name};
 use super::{Cause, Diagnosis, Evidence};
 use klamm_client::PartitionLag;
-use klamm_model::{ErrorCode, Offset, plural};
+use klamm_model::{Collect, ErrorCode, Offset, plural};
 
 impl Evidence<'_> {
     pub(super) fn deleted_topic(&self) -> Option<Diagnosis> {
@@ -13,7 +11,7 @@ impl Evidence<'_> {
             let code = it.end.as_ref().err()?.code()?;
             (code == ErrorCode::UnknownTopicOrPartition).then_some(&it.topic)
         });
-        let deleted = BTreeSet::from_iter(deleted);
+        let deleted = deleted.collect_set();
         let lines = deleted.iter().map(|it| format!("{it} has been deleted."));
         (!deleted.is_empty()).then(|| Diagnosis {
             cause: Cause::DeletedTopic,

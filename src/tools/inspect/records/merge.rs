@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use super::Ranges;
 use klamm_client::TopicPartition;
-use klamm_model::{Offset, Timestamp};
+use klamm_model::{Collect, Offset, Timestamp};
 
 /// About the size of the largest window.
 const WINDOW_BYTES_MAX: usize = 4 << 20;
@@ -175,7 +175,7 @@ impl<T> Merge<T> {
             };
             (lane.partition, range)
         });
-        (self.taken, rest.collect())
+        (self.taken, rest.collect_map())
     }
 }
 

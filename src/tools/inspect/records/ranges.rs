@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use crate::units::{duration_ms, time};
 use klamm_client::{Admin, ClientError, Isolation, StartAt, TopicPartition};
-use klamm_model::{Offset, Timestamp};
+use klamm_model::{Collect, Offset, Timestamp};
 use klamm_protocol::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};
 
 /// The milliseconds since 1970 with 13 digits: from 2001 to 2286.
@@ -23,11 +23,11 @@ pub async fn readable_ranges(
     partitions: impl IntoIterator<Item = TopicPartition>,
 ) -> (Ranges, Unavailable) {
     let wanted = partitions.into_iter().map(|it| (it, EARLIEST_TIMESTAMP));
-    let starts = admin.find_offsets(wanted.collect()).await;
+    let starts = admin.find_offsets(wanted.collect_map()).await;
     // After the starts, so that no end lies before its start. An offline partition isn't waited for twice.
     let online = starts.iter().filter(|(_, start)| start.is_ok());
     let wanted = online.map(|(it, _)| (it.clone(), LATEST_TIMESTAMP));
-    let mut ends = admin.find_offsets(wanted.collect()).await;
+    let mut ends = admin.find_offsets(wanted.collect_map()).await;
     let (mut ranges, mut unavailable) = (Ranges::new(), Unavailable::new());
     for (partition, start) in starts {
         let end = ends.remove(&partition).unwrap_or_else(|| start.clone());
@@ -47,7 +47,7 @@ pub async fn held_by_transactions(
     let latest = |ends: &BTreeMap<TopicPartition, Offset>| {
         ends.keys()
             .map(|it| (it.clone(), LATEST_TIMESTAMP))
-            .collect()
+            .collect_map()
     };
     let uncommitted = admin.clone().with_isolation(Isolation::ReadUncommitted);
     let written = uncommitted.find_offsets(latest(&ends)).await;

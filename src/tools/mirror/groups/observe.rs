@@ -1,8 +1,6 @@
 //! Reads the offsets of the selected groups in both clusters, and finds out who still reads at the source.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use klamm_model::ErrorCode;
+use klamm_model::{Collect, ErrorCode};
 use klamm_protocol::list_groups::ListedGroup;
 
 use super::requests::{committed, list};
@@ -22,7 +20,7 @@ pub async fn observe(
     }
     let (at_source, at_target) = (&list(source).await?, &list(target).await?);
     let selected = at_source.values().filter(|it| selection.has(&it.group_id));
-    let mut names = BTreeSet::from_iter(selected.map(|it| &it.group_id));
+    let mut names = selected.map(|it| &it.group_id).collect_set();
     // These may be copies of groups that the source has deleted.
     names.extend(at_target.iter().filter_map(|(name, group)| {
         let is_left = group.protocol_type.is_empty() && !at_source.contains_key(name);
@@ -48,7 +46,7 @@ pub async fn observe(
         (name, observed)
     });
     let mut groups = Vec::new();
-    for (name, observed) in BTreeMap::from_iter(concurrently(each).await) {
+    for (name, observed) in concurrently(each).await.into_iter().collect_map() {
         match observed {
             Ok(group) => groups.extend(group),
             Err(error) => report.problem(format_args!("group {name}"), error),

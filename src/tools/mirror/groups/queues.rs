@@ -3,11 +3,11 @@
 //! A start offset can't be marked as a copy, so it is written only once, by the cut-over. Any that the target has counts as
 //! its own.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use klamm_client::{ConfigScope, GroupOffsets, Queue, QueuePartition, TopicPartition};
 use klamm_model::queue::{DEAD_LETTER_TOPIC_CONFIG, OFFSET_RESET_CONFIG};
-use klamm_model::{ErrorCode, Offset, plural};
+use klamm_model::{Collect, ErrorCode, Offset, plural};
 use klamm_protocol::describe_configs::SOURCE_DYNAMIC_GROUP_CONFIG;
 use klamm_protocol::incremental_alter_configs::AlterConfigOp;
 use klamm_protocol::list_groups::ListedGroup;
@@ -131,8 +131,8 @@ fn starts_and_unstarted<'a>(
     [firsts, ends]: [&'a Ends; 2],
 ) -> (BTreeMap<TopicPartition, Offset>, Vec<&'a TopicPartition>) {
     let (mut known, mut unstarted) = (starts(queue), Vec::new());
-    let listed = BTreeSet::from_iter(queue.partitions.iter().map(key));
-    let topics = BTreeSet::from_iter(listed.iter().map(|it| &it.0));
+    let listed = queue.partitions.iter().map(key).collect_set();
+    let topics = listed.iter().map(|it| &it.0).collect_set();
     for (partition, end) in ends.iter().filter(|(it, _)| topics.contains(&it.0)) {
         let first = firsts[partition];
         match known.contains_key(partition) {
@@ -150,8 +150,9 @@ fn starts_and_unstarted<'a>(
 /// At least the number of finished offsets above the starts. For that, the ends must be newer than the lags.
 async fn finished_above_starts(source: &Cluster, queue: &Queue) -> Result<usize, Error> {
     let unfinished = queue.partitions.iter().filter(|it| it.lag != Some(0));
-    let accounted =
-        BTreeMap::from_iter(unfinished.filter_map(|it| Some((key(it), it.start? + it.lag?))));
+    let accounted = unfinished
+        .filter_map(|it| Some((key(it), it.start? + it.lag?)))
+        .collect_map();
     let ends = source
         .offsets(&Vec::from_iter(accounted.keys().cloned()), Bound::End)
         .await;
@@ -193,7 +194,7 @@ fn starts(queue: &Queue) -> BTreeMap<TopicPartition, Offset> {
         .partitions
         .iter()
         .filter_map(|it| Some((key(it), it.start?)))
-        .collect()
+        .collect_map()
 }
 
 fn as_committed(starts: &BTreeMap<TopicPartition, Offset>) -> Offsets {

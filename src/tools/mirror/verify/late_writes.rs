@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use klamm_client::TopicPartition;
-use klamm_model::Offset;
+use klamm_model::{Collect, Offset};
 
 use super::check_tail;
 use crate::cluster::{Bound, Cluster, concurrently};
@@ -59,7 +59,7 @@ impl LateWrites {
             };
             (partition, found.await)
         });
-        for (partition, found) in BTreeMap::from_iter(concurrently(each).await) {
+        for (partition, found) in concurrently(each).await.into_iter().collect_map() {
             let subject = format!("partition {}-{}", partition.0, partition.1);
             match &found {
                 Ok((_, Finding::Unchanged)) => {}

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use klamm_client::TopicPartition;
-use klamm_model::{Offset, TopicId};
+use klamm_model::{Collect, Offset, TopicId};
 use klamm_record::Batch;
 
 use crate::cluster::{Bound, Cluster, concurrently};
@@ -201,7 +201,7 @@ impl Verifier {
                 Some((partition.clone(), compared.await.err()?))
             })
         });
-        concurrently(each).await.into_iter().flatten().collect()
+        concurrently(each).await.into_iter().flatten().collect_map()
     }
 
     /// Whether the partition is known to agree with its source up to this offset.

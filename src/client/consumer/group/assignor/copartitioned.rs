@@ -1,9 +1,10 @@
 //! Keeps the partitions with the same number in several topics together, whatever the strategy.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::{Assignments, Assignor, Member, PartitionCounts};
+use klamm_model::Collect;
 
 /// Topics whose partitions go to the same members.
 pub type TopicSet = BTreeSet<Arc<str>>;
@@ -19,7 +20,7 @@ impl Assignor {
         let followers = sets
             .iter()
             .flat_map(|set| set.iter().skip(1).zip(set.first().into_iter().cycle()));
-        let followers: BTreeMap<_, _> = followers.collect();
+        let followers = followers.collect_map();
         if followers.is_empty() {
             return self.assign(counts, members);
         }
@@ -41,10 +42,10 @@ impl Assignor {
         let merged = self.assign(&merged_counts, &merged_members);
 
         // Members that had other sets before may each own a part, which they have to give up first.
-        let owned: BTreeSet<_> = members
+        let owned = members
             .iter()
             .flat_map(|it| &it.subscription.owned)
-            .collect();
+            .collect_set();
         let expand = |member: &Member| {
             let subscribed = counts
                 .iter()
@@ -58,8 +59,8 @@ impl Assignor {
                     || member.subscription.owned.contains(it)
                     || !owned.contains(it)
             });
-            (member.id.clone(), free.collect())
+            (member.id.clone(), free.collect_set())
         };
-        members.iter().map(expand).collect()
+        members.iter().map(expand).collect_map()
     }
 }

@@ -8,11 +8,12 @@ use std::sync::Arc;
 
 use super::{Assignments, Member, PartitionCounts};
 use crate::TopicPartition;
+use klamm_model::Collect;
 
 pub(super) fn assign(counts: &PartitionCounts, members: &[&Member]) -> Assignments {
     let mut assignments = balance(counts, members);
     let owned = members.iter().flat_map(|member| &member.subscription.owned);
-    let claimed: BTreeSet<&TopicPartition> = owned.collect();
+    let claimed = owned.collect_set();
     let owners = owners(counts, members);
     // Partitions that another member still owns, or may own, are left out. That member sees that it has to give
     // them up, and rejoins afterwards.
@@ -36,7 +37,7 @@ pub(super) fn balance(counts: &PartitionCounts, members: &[&Member]) -> Assignme
             let of_topic = partitions.into_iter();
             of_topic.map(move |partition| (topic.clone(), partition))
         });
-        (member.id.clone(), partitions.collect())
+        (member.id.clone(), partitions.collect_set())
     })
     .collect()
 }
@@ -203,5 +204,5 @@ fn owners(counts: &PartitionCounts, members: &[&Member]) -> BTreeMap<TopicPartit
     let owned = claims.into_iter();
     owned
         .filter_map(|(partition, (_, owner))| Some((partition.clone(), owner?)))
-        .collect()
+        .collect_map()
 }

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use super::{Effect, Event, Identity, LeaderData, Membership, OffsetFetch, Phase, TopicPartition};
 use crate::ClientError;
 use crate::coordinator::refused;
-use klamm_model::{ErrorCode, Offset};
+use klamm_model::{Collect, ErrorCode, Offset};
 use klamm_protocol::join_group;
 
 impl Membership {
@@ -79,10 +79,10 @@ impl Membership {
             self.effects.push(Effect::Notify(Event::Joined(identity)));
         }
         let is_new = |partition: &&TopicPartition| !self.owned.contains(*partition);
-        self.added = assigned.iter().filter(is_new).cloned().collect();
+        self.added = assigned.iter().filter(is_new).cloned().collect_set();
         let owned = self.owned.iter();
         let revoked = owned.filter(|partition| !assigned.contains(*partition));
-        let revoked: BTreeSet<TopicPartition> = revoked.cloned().collect();
+        let revoked = revoked.cloned().collect_set();
         self.owned.extend(self.added.iter().cloned());
         if !revoked.is_empty() {
             self.revoke(revoked);
@@ -121,7 +121,7 @@ impl Membership {
                     let offset = offsets.get(&partition).copied();
                     (partition, offset)
                 });
-                let assigned = Event::Assigned(assigned.collect());
+                let assigned = Event::Assigned(assigned.collect_map());
                 self.effects.push(Effect::Notify(assigned));
                 self.phase = Phase::Stable;
             }

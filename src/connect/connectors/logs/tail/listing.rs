@@ -3,12 +3,13 @@
 //! Rotations are usually beside their file. Those of a link are beside its target, and logrotate can keep them in a
 //! directory of their own. The path from which their names are then derived is an *alias* of the file.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, HashSet};
 use std::io;
 
 use super::Tail;
 use crate::logs::disk::{Node, Stat};
 use crate::logs::names::{self, Compression};
+use klamm_model::Collect;
 
 #[derive(Default)]
 pub struct Listing {
@@ -131,9 +132,9 @@ impl Tail {
                 .files
                 .iter()
                 .filter(|(path, _)| selection.matches(path));
-            let series: BTreeMap<_, _> = selected
+            let series = selected
                 .map(|(path, stat)| (stat.identity(), names::series(path)))
-                .collect();
+                .collect_map();
             for (path, (target, stat)) in std::mem::take(&mut search.links) {
                 // A target that is selected too is read under its own name, from which those of its rotations come.
                 let other_series = stat.and_then(|stat| series.get(&stat.identity()));
@@ -164,7 +165,11 @@ impl Tail {
     }
 
     fn search_aliases(&self, search: &mut Search) {
-        let directories: BTreeSet<_> = self.aliases.keys().map(|it| names::directory(it)).collect();
+        let directories = self
+            .aliases
+            .keys()
+            .map(|it| names::directory(it))
+            .collect_set();
         let is_wanted = |path: &str, _| self.aliased_origin(path).is_some();
         for directory in directories {
             let nodes = self.disk.list(directory, &is_wanted);

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use klamm_connect::{Error, Result};
+use klamm_model::Collect;
 
 use super::catalog::{self, Listed, enumerate};
 use super::options::{Options, PublicationMode, SnapshotMode};
@@ -180,8 +181,8 @@ fn plan_filtered(server: &Server, tables: &[Listed], existing: &[Row]) -> Result
     let (options, name) = (&server.options, identifier(&server.options.publication));
     let mut wanted = captured(options, tables)?;
     wanted.retain(|it| it.is_logged);
-    let oids: BTreeSet<u32> = wanted.iter().map(|it| it.oid).collect();
-    let published: BTreeSet<u32> = existing.iter().flat_map(|row| row.parse(1)).collect();
+    let oids = wanted.iter().map(|it| it.oid).collect_set();
+    let published: BTreeSet<u32> = existing.iter().flat_map(|row| row.parse(1)).collect_set();
     if wanted.is_empty() {
         return Err(Error::fatal(
             "no table matches the include and exclude lists",

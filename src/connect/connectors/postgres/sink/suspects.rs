@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use klamm_connect::Result;
+use klamm_model::Collect;
 
 use super::plan::Batch;
 use super::transaction::{self, Constraints, Refusal};
@@ -90,7 +91,7 @@ impl Suspects {
         indices
             .iter()
             .filter_map(|it| self.errors.remove_entry(it))
-            .collect()
+            .collect_map()
     }
 
     /// Tries the batch with one suspect at a time. That clears the suspect, or shows the message with which it fails the batch,

@@ -1,6 +1,6 @@
 //! [`Encoder`]: transforms, converts and checks the records of a source.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::fmt;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use std::sync::Arc;
 use klamm_connect::{Batch, Properties, Record, Result, Text, Value, Warnings};
 use klamm_converters::write_json;
 use klamm_engine::metadata::MetadataImage;
-use klamm_model::Timestamp;
+use klamm_model::{Collect, Timestamp};
 use klamm_transforms::Chain;
 
 use super::encoded::{Encoded, EncodedRecord};
@@ -206,7 +206,7 @@ impl fmt::Display for Place<'_> {
             let plain = properties
                 .iter()
                 .filter(|(_, value)| !value.is_object() && !value.is_array());
-            serde_json::to_string(&BTreeMap::from_iter(plain)).unwrap_or_default()
+            serde_json::to_string(&plain.collect_map()).unwrap_or_default()
         };
         match self.end {
             Some((partition, Some(offset))) => write!(

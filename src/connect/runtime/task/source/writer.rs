@@ -1,6 +1,6 @@
 //! [`Writer`]: commits a source's records together with its offsets (KIP-618).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use klamm_client::{ClientError, ProduceError, Producer, TransactionError};
 use klamm_connect::{Error, ErrorKind, Result};
-use klamm_model::{Backoff, ErrorCode, Operation, Timestamp};
+use klamm_model::{Backoff, Collect, ErrorCode, Operation, Timestamp};
 
 use super::Queued;
 use super::encoded::Encoded;
@@ -122,7 +122,7 @@ impl<'a> Writer<'a> {
         let now = Timestamp::now();
         // The last offset of each partition. They go first, so that their partition joins the transaction with the others.
         let offsets = batches.iter().flat_map(|batch| &batch.offsets);
-        let offsets: BTreeMap<_, _> = offsets.map(|offset| (&offset.key, offset)).collect();
+        let offsets = offsets.map(|offset| (&offset.key, offset)).collect_map();
         for offset in offsets.values() {
             transaction.send(offset.record()).await?;
         }

@@ -9,6 +9,7 @@ use super::{Progress, Role, StreamsMember, Task, TaskSet};
 use crate::group::MemberId;
 use crate::group::assignor::GroupAssignment;
 use crate::group::consumer::ConsumerState;
+use klamm_model::Collect;
 
 /// An instance of the application.
 struct Process<'a> {
@@ -188,7 +189,9 @@ fn distribute(
     }
     tasks.sort();
     let entry = |bins: &Bins, bin: usize| (load(bins.tasks[bin].len() + 1, weights[bin]), bin);
-    let mut emptiest = BTreeSet::from_iter((0..weights.len()).map(|bin| entry(&bins, bin)));
+    let mut emptiest = (0..weights.len())
+        .map(|bin| entry(&bins, bin))
+        .collect_set();
     for task in tasks {
         let taker =
             std::iter::from_fn(|| emptiest.pop_first()).find(|(_, bin)| bins.add(*bin, task));
@@ -207,7 +210,8 @@ fn interleaved(mut tasks: Vec<Task>) -> Vec<Task> {
                 .enumerate()
                 .map(move |(at, task)| ((at << 16) / same.len(), *task))
         });
-    BTreeSet::from_iter(positioned)
+    positioned
+        .collect_set()
         .into_iter()
         .map(|(_, task)| task)
         .collect()
@@ -226,18 +230,20 @@ fn place_standbys(
     holders: &Holders,
     plan: &Plan,
 ) -> Vec<Vec<Task>> {
-    let stateful = BTreeSet::from_iter(
-        plan.topology
-            .subtopologies
-            .iter()
-            .filter(|it| !it.changelogs.is_empty())
-            .map(|it| it.id),
-    );
+    let stateful = plan
+        .topology
+        .subtopologies
+        .iter()
+        .filter(|it| !it.changelogs.is_empty())
+        .map(|it| it.id)
+        .collect_set();
     let placed = active
         .iter()
         .enumerate()
         .flat_map(|(process, tasks)| tasks.iter().map(move |task| (*task, vec![process])));
-    let mut copies = BTreeMap::from_iter(placed.filter(|(task, _)| stateful.contains(&task.0)));
+    let mut copies = placed
+        .filter(|(task, _)| stateful.contains(&task.0))
+        .collect_map();
     let replicas = usize::from(plan.config.standby_replicas).min(processes.len().saturating_sub(1));
     let threads = Vec::from_iter(processes.iter().map(|it| it.threads.len()));
     let Bins {
@@ -249,7 +255,7 @@ fn place_standbys(
     // Copies that can stay are placed first, or new ones would take their room.
     for may_move in [false, true] {
         for (task, places) in &mut copies {
-            let with_state = BTreeSet::from_iter(holders.of(task).map(|it| it.process));
+            let with_state = holders.of(task).map(|it| it.process).collect_set();
             while places.len() <= replicas {
                 let candidates = (0..processes.len())
                     .filter(|it| !places.contains(it))

@@ -8,6 +8,7 @@ use super::transient::Plan;
 use crate::group::consumer::ConsumerState;
 use crate::group::consumer::subscription::Fnv;
 use crate::group::{CurrentAssignment, Partitions, TopicPartitions};
+use klamm_model::Collect;
 
 /// Where an instance of an application answers queries.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -72,7 +73,7 @@ pub(super) fn list(state: &ConsumerState, plan: &Plan) -> Vec<ServedPartitions> 
 
 /// A subtopology's narrower inputs have no partitions for its last tasks.
 fn inputs(assigned: &Partitions, role: Role, plan: &Plan) -> TopicPartitions {
-    let tasks = BTreeMap::from_iter(assigned.tasks(role));
+    let tasks = assigned.tasks(role).into_iter().collect_map();
     let topics = plan
         .topology
         .subtopologies

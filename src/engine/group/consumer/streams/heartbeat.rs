@@ -19,7 +19,7 @@ use crate::group::{
     Answer, ConsumerRecord, GroupEpoch, JOIN_EPOCH, MemberMetadata, Partitions, STATIC_LEAVE_EPOCH,
     Viewer,
 };
-use klamm_model::{ErrorCode, Refusal, Uptime};
+use klamm_model::{Collect, ErrorCode, Refusal, Uptime};
 
 /// The limit for a member's process id, endpoint and tags together.
 const MEMBER_BYTES_MAX: usize = 16 * 1024;
@@ -261,7 +261,7 @@ fn retarget(
                 .members()
                 .keys()
                 .map(|id| (id.clone(), Partitions::default()))
-                .collect(),
+                .collect_map(),
         };
         set_targets(draft, moment, targets);
     }

@@ -1,13 +1,14 @@
 //! Derives the sizes of a topology's internal topics, and its numbers of tasks, from its source topics. The results must
 //! equal those of Kafka Streams under the classic protocol, which may have created the topics.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::{
     Copartitioning, InternalTopic, Status, StatusCode, Subtopology, SubtopologyId, Topology,
 };
 use crate::metadata::MetadataImage;
+use klamm_model::Collect;
 
 /// A whole assignment is stored in one batch.
 const TASKS_MAX: i64 = 20_000;
@@ -77,7 +78,12 @@ fn existing_count(image: &MetadataImage, topic: &str) -> Option<i32> {
 
 fn source_counts(topology: &Topology, image: &MetadataImage) -> Result<Counts, Status> {
     let (mut counts, mut missing) = (Counts::new(), Vec::new());
-    for name in BTreeSet::from_iter(topology.subtopologies.iter().flat_map(|it| &it.sources)) {
+    for name in topology
+        .subtopologies
+        .iter()
+        .flat_map(|it| &it.sources)
+        .collect_set()
+    {
         match existing_count(image, name) {
             Some(count) => counts.extend([(name.clone(), count)]),
             None => missing.push(&**name),
@@ -138,7 +144,9 @@ fn copartition(
         .filter_map(|at| part.repartition_sources.get(*at as usize));
     let (fixed, flexible): (Vec<_>, Vec<_>) = internal.partition(|it| it.partitions > 0);
     let fixed = sources.chain(fixed.into_iter().map(|it| &it.name));
-    let fixed = BTreeMap::from_iter(fixed.filter_map(|name| Some((name, *counts.get(name)?))));
+    let fixed = fixed
+        .filter_map(|name| Some((name, *counts.get(name)?)))
+        .collect_map();
     if fixed.values().min() != fixed.values().max() {
         let sizes = Vec::from_iter(fixed.iter().map(|(name, count)| format!("{name}={count}")));
         let sizes = summary(&Vec::from_iter(sizes.iter().map(String::as_str)));
@@ -159,7 +167,11 @@ fn missing_topics(
     image: &MetadataImage,
 ) -> Result<Vec<InternalTopic>, Status> {
     let mut missing = Vec::new();
-    for (name, topic) in BTreeMap::from_iter(topology.internal_topics().map(|it| (&it.name, it))) {
+    for (name, topic) in topology
+        .internal_topics()
+        .map(|it| (&it.name, it))
+        .collect_map()
+    {
         let partitions = counts.get(name).copied().unwrap_or(0);
         match existing_count(image, name) {
             None => missing.push(InternalTopic {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::{SubtopologyId, records};
-use klamm_model::TopicName;
+use klamm_model::{Collect, TopicName};
 
 const SUBTOPOLOGIES_MAX: usize = 1_000;
 /// A topology is stored in one record.
@@ -65,7 +65,7 @@ impl Topology {
         let names = parts.flat_map(|it| it.sources.iter().chain(&it.repartition_sinks));
         names
             .chain(self.internal_topics().map(|it| &it.name))
-            .collect()
+            .collect_set()
     }
 
     pub(super) fn internal_topics(&self) -> impl Iterator<Item = &InternalTopic> {
@@ -105,7 +105,7 @@ impl Topology {
             part.check()?;
         }
         let sources = self.subtopologies.iter().flat_map(|it| &it.sources);
-        let mut counts = sources.map(|name| (name.clone(), 1)).collect();
+        let mut counts = sources.map(|name| (name.clone(), 1)).collect_map();
         super::layout::size_repartition_topics(self, &mut counts);
         match self
             .subtopologies

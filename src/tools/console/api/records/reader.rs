@@ -1,6 +1,5 @@
 //! [`Reader`]: turns a selection into offsets, and searches them.
 
-use std::collections::BTreeSet;
 use std::sync::mpsc;
 
 use super::{Cursor, Found, OpenTransaction, Selection};
@@ -12,7 +11,7 @@ use klamm_inspect::records::{
     Budget, Decoding, Filter, Formats, Notice, Order, Ranges, Record, Search, Unavailable,
     check_not_timestamp, held_by_transactions, offsets_at, position, readable_ranges,
 };
-use klamm_model::{Offset, Operation, Resource};
+use klamm_model::{Collect, Offset, Operation, Resource};
 use klamm_serdes::{AvroJson, PlainFormat};
 
 const FILTERS_MAX: usize = 16;
@@ -194,7 +193,7 @@ impl<'a> Reader<'a> {
             is_complete: gaps.is_empty() && !may_miss_records,
             notes: gaps
                 .into_iter()
-                .chain(BTreeSet::from_iter(notices.try_iter().take(5)))
+                .chain(notices.try_iter().take(5).collect_set())
                 .chain(self.filter.doubts())
                 // An earlier page may have had the field.
                 .chain(
