@@ -56,6 +56,7 @@ fn the_core_uses_no_clock_no_randomness_and_no_io() {
     let cores = [
         "engine",
         "sql/continuous/operators",
+        "sql/functions/aggregates",
         "streams/operators",
         "streams/state",
         "streams/task",

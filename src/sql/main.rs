@@ -1,53 +1,27 @@
 //! `klamm sql`: queries over topics, once or continuously. `docs/guides/sql.md` is the manual.
 //!
-//! | Module | Contents |
-//! |---|---|
-//! | `data` | values and their types |
-//! | `read` | records as rows: JSON, Avro, Protobuf; the columns of a sample |
-//! | `language` | Klamm's statements and functions, and DataFusion's settings |
-//! | `tables` | topics as DataFusion's tables: seeks and scans |
-//! | `continuous` | a query as a topology of `klamm-streams` |
-//! | `queries` | definitions in the cluster, and the workers that run them |
-//! | `session`, `select`, `follow`, `insert`, `answer` | statements in, answers out |
-//! | `terminal`, `shell`, `output` | the command line |
-//! | `postgres` | the server for PostgreSQL's clients |
+//! This crate is the command line and its shell. `src/README.md` describes the crates below it.
 
-mod answer;
-mod continuous;
-mod data;
-mod error;
-mod follow;
-mod insert;
-mod language;
-mod output;
-mod postgres;
-mod queries;
-mod read;
-mod select;
-mod session;
 mod shell;
-mod tables;
 mod terminal;
-#[cfg(test)]
-mod tests;
 
-use std::io::{stdin, IsTerminal};
+use std::io::{IsTerminal, stdin};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use anyhow::{anyhow, bail, Context, Result};
+use anyhow::{Context, Result, anyhow, bail};
 use klamm_command::connection::Bootstrap;
 use klamm_command::output::start_logging;
 use klamm_command::profile::read_text;
 use klamm_command::registry::RegistryAddress;
 use klamm_config::text_file;
+use klamm_sql_output::{Format, explain};
+use klamm_sql_postgres::{Server, ServerArgs};
+use klamm_sql_queries::{WorkerArgs, serve};
+use klamm_sql_read::Schemas;
+use klamm_sql_session::{Session, Settings};
+use klamm_sql_tables::Cluster;
 
-use output::Format;
-use postgres::{Server, ServerArgs};
-use queries::WorkerArgs;
-use read::Schemas;
-use session::{Session, Settings};
-use tables::Cluster;
 use terminal::Terminal;
 
 /// Continuous queries allocate several small blocks for each row.
@@ -125,10 +99,7 @@ fn main() -> ExitCode {
     let outcome = runtime
         .context("can't start the async runtime")
         .and_then(|it| it.block_on(run(args)));
-    outcome.map_or_else(
-        |error| error::explain(error).report(),
-        |()| ExitCode::SUCCESS,
-    )
+    outcome.map_or_else(|error| explain(error).report(), |()| ExitCode::SUCCESS)
 }
 
 async fn run(args: Args) -> Result<()> {
@@ -141,7 +112,7 @@ async fn run(args: Args) -> Result<()> {
     if let Some(Command::Serve { worker, postgres }) = args.command {
         start_logging("warn,klamm_sql=info,klamm_streams=info");
         Server::start(postgres, &session, &args.bootstrap, args.registry).await?;
-        return queries::serve(worker, session.cluster, &args.bootstrap).await;
+        return serve(worker, session.cluster, &args.bootstrap).await;
     }
     let terminal = Terminal {
         session,
@@ -155,4 +126,23 @@ async fn run(args: Args) -> Result<()> {
         _ => text_file::read_from(stdin()).map_err(|reason| anyhow!("stdin: {reason}"))?,
     };
     terminal.run_script(&script).await
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+
+    use super::Args;
+
+    #[test]
+    fn options_for_connecting_stand_before_or_after_serve() {
+        for line in [
+            "sql --bootstrap here serve --cache 1MiB",
+            "sql serve --bootstrap here --tls",
+        ] {
+            let args = Args::parse_from(line.split(' '));
+            assert!(args.command.is_some());
+            assert_eq!(args.bootstrap.addresses().unwrap(), "here");
+        }
+    }
 }

@@ -2,12 +2,12 @@
 
 use anyhow::Result;
 use klamm_command::output::{inform, warn};
+use klamm_sql_language::is_complete;
+use klamm_sql_output::explain;
 use rustyline::error::ReadlineError;
 use rustyline::{Config, DefaultEditor};
 
-use crate::error::explain;
-use crate::language::is_complete;
-use crate::terminal::Terminal;
+use super::terminal::Terminal;
 
 /// In the home directory.
 const HISTORY_FILE: &str = ".klamm_sql_history";

@@ -3,16 +3,14 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
-use anyhow::{ensure, Result};
+use anyhow::{Result, ensure};
 use futures_util::TryStreamExt;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use klamm_command::error::CliError;
 use klamm_command::output::{counted, inform, print_document, warn};
-
-use crate::answer::{Answer, Rows};
-use crate::language::{parse, Statement};
-use crate::output::{Format, Printer};
-use crate::session::Session;
+use klamm_sql_language::{Statement, parse};
+use klamm_sql_output::{Format, Printer};
+use klamm_sql_session::{Answer, Rows, Session};
 
 /// A quicker query shows no progress.
 const PROGRESS_DELAY: Duration = Duration::from_secs(1);

@@ -125,7 +125,7 @@ assert_eq!(found.objects().len(), 1, "{name}: {}", found.stderr());
 #[ignore = "needs PostgreSQL"]
 fn the_expected_times_are_those_of_postgresql() {
     let row = "SELECT timestamptz '2026-07-01T02:00:00.75Z' z, timestamp '2026-07-01 02:00:00.75' l, date '2026-01-31' d, text '2026-07-01T01:00:00+02:00' s";
-    let cases = include_str!("../../src/sql/tests/time.txt")
+    let cases = include_str!("../../src/sql/continuous/planner/tests/time.txt")
         .lines()
         .filter_map(|it| it.split_once(" → "));
     let (queries, expected): (String, Vec<_>) = cases

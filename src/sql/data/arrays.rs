@@ -7,11 +7,11 @@ use datafusion::arrow::array::{
     ListArray, MapArray, NullArray, RecordBatch, RecordBatchOptions, StringArray, StructArray,
 };
 use datafusion::arrow::buffer::{NullBuffer, OffsetBuffer};
-use datafusion::arrow::compute::{cast_with_options, CastOptions};
+use datafusion::arrow::compute::{CastOptions, cast_with_options};
 use datafusion::arrow::datatypes::{DataType, Decimal128Type, Float64Type, Int64Type, SchemaRef};
-use datafusion::common::{plan_err, Result};
+use datafusion::common::{Result, plan_err};
 
-use super::{Value, DECIMAL_DIGITS_MAX};
+use super::{DECIMAL_DIGITS_MAX, Value};
 
 /// `cells` has one row after the other.
 pub fn batch_of(schema: &SchemaRef, cells: &[Value<'_>], rows: usize) -> Result<RecordBatch> {
@@ -28,6 +28,7 @@ pub fn batch_of(schema: &SchemaRef, cells: &[Value<'_>], rows: usize) -> Result<
     )?)
 }
 
+/// An array of this type with the values. Fails for a type that rows can't hold.
 pub fn array_of(kind: &DataType, values: &[&Value<'_>]) -> Result<ArrayRef> {
     macro_rules! collect {
         ($array:ty, $variant:pat => $item:expr) => {
@@ -97,15 +98,22 @@ pub fn array_of(kind: &DataType, values: &[&Value<'_>]) -> Result<ArrayRef> {
 
 /// Reads many values of an array faster than [`value_at`].
 pub enum ColumnReader {
+    /// `BOOLEAN`.
     Booleans(BooleanArray),
+    /// Integers of any width, and dates and times.
     Integers(Int64Array),
+    /// Floats of any width.
     Floats(Float64Array),
+    /// Decimals, without their point.
     Decimals(Decimal128Array),
+    /// `TEXT`.
     Texts(StringArray),
+    /// An array that only [`value_at`] can read.
     Other(ArrayRef),
 }
 
 impl ColumnReader {
+    /// Casts the array once, if its type has no variant of its own.
     pub fn new(array: &ArrayRef) -> ColumnReader {
         match array.data_type() {
             DataType::Boolean => Self::Booleans(array.as_boolean().clone()),
@@ -120,6 +128,7 @@ impl ColumnReader {
         }
     }
 
+    /// A copy of the value in this row.
     #[inline(always)]
     pub fn get(&self, index: usize) -> Result<Value<'static>> {
         match self {
@@ -139,6 +148,7 @@ impl ColumnReader {
         Some(size_of::<Value>() + text_bytes)
     }
 
+    /// The value in this row, without copying text. Panics for [`ColumnReader::Other`].
     #[inline(always)]
     pub fn borrowed(&self, index: usize) -> Value<'_> {
         match self {
@@ -175,6 +185,7 @@ impl ColumnReader {
     }
 }
 
+/// The value in one row of an array. Fails for a type that rows can't hold.
 pub fn value_at(array: &dyn Array, index: usize) -> Result<Value<'static>> {
     let all = |items: &dyn Array| {
         (0..items.len())

@@ -5,6 +5,8 @@ use std::cmp::Ordering;
 use super::{Float, Value};
 
 impl Value<'_> {
+    /// The nearest float, if the value is a number. A decimal is taken without its point.
+    #[inline]
     pub fn as_float(&self) -> Option<f64> {
         match self {
             Value::Float(Float(number)) => Some(*number),
@@ -12,6 +14,7 @@ impl Value<'_> {
         }
     }
 
+    #[inline]
     fn as_exact(&self) -> Option<i128> {
         match *self {
             Value::Integer(number) => Some(number.into()),
@@ -29,6 +32,7 @@ impl Value<'_> {
         ))
     }
 
+    /// Whether the value is a number other than NaN and the infinities.
     pub fn is_finite(&self) -> bool {
         self.as_float().is_some_and(f64::is_finite)
     }

@@ -6,14 +6,20 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::{self as arrow, DataType, TimeUnit::Microsecond};
 use serde::{Deserialize, Serialize};
 
+/// The greatest precision of a decimal, which has 128 bits.
 pub const DECIMAL_DIGITS_MAX: u8 = 38;
+/// The length of a day in the unit of times and timestamps.
+pub const MICROS_PER_DAY: i64 = 86_400_000_000;
 
 /// Each also allows null.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Type {
+    /// True or false.
     Boolean,
+    /// A signed integer of 64 bits.
     Bigint,
+    /// A float of 64 bits.
     Double,
     /// With its precision and scale.
     Decimal(u8, i8),
@@ -21,26 +27,37 @@ pub enum Type {
     Text,
     /// A sample had only null here. It is text, but takes only strings: numbers would be compared as text.
     Unknown,
+    /// Binary data.
     Bytes,
+    /// Days since 1970.
     Date,
+    /// Microseconds since midnight.
     Time,
+    /// Microseconds since 1970, of an instant or a local time.
     Timestamp,
+    /// With the type of its items.
     List(Box<Type>),
     /// Its keys are text.
     Map(Box<Type>),
+    /// Named fields.
     Struct(Struct),
 }
 
+/// The fields of a record, or of a value within one.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Struct {
+    /// The fields, in the order of a row's values.
     pub fields: Vec<Field>,
     /// Whether a query uses it as a whole, so that an unknown member of its JSON would be missing from the result.
     pub is_closed: bool,
 }
 
+/// A column, or a field of a struct.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Field {
+    /// The name by which queries select the field.
     pub name: String,
+    /// The field's type.
     #[serde(rename = "type")]
     pub kind: Type,
     /// Whether the type is a guess from a sample. No value is then converted or rounded to fit it.
@@ -65,12 +82,14 @@ pub struct Field {
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum TimeKind {
+    /// A point in time, whatever the zone.
     Instant,
     /// A date and a time without a zone.
     Local,
 }
 
 impl Field {
+    /// A field whose type is certain, and whose name is matched exactly.
     pub fn new(name: impl Into<String>, kind: Type) -> Field {
         Field {
             name: name.into(),
@@ -94,11 +113,13 @@ impl Field {
         [self].into_iter().chain(former).collect()
     }
 
+    /// Whether a record's member with this name belongs to the field.
     #[inline]
     pub fn has_name(&self, name: &str) -> bool {
         self.name == name || (self.ignores_case && equal_ignoring_case(&self.name, name))
     }
 
+    /// Arrow's field, which allows null.
     pub fn to_arrow(&self) -> arrow::Field {
         arrow::Field::new(&self.name, self.kind.to_arrow(), true)
     }
@@ -156,6 +177,7 @@ impl Type {
         }
     }
 
+    /// A struct's fields, and none for any other type.
     pub fn into_fields(self) -> Vec<Field> {
         match self {
             Type::Struct(it) => it.fields,
@@ -213,6 +235,7 @@ impl Type {
         }
     }
 
+    /// The type of Arrow's arrays with such values.
     pub fn to_arrow(&self) -> DataType {
         match self {
             Type::Boolean => DataType::Boolean,

@@ -7,26 +7,32 @@ use std::hash::{Hash, Hasher};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+/// One value for each column.
 pub type Row = Vec<Value<'static>>;
 
 /// The column's type says what it means. Both the short names and the order of the variants are stored.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Value<'a> {
+    /// A missing value of any type.
     #[default]
     #[serde(rename = "n")]
     Null,
+    /// True or false.
     #[serde(rename = "b")]
     Boolean(bool),
     /// Also a date or a time, in its type's unit.
     #[serde(rename = "i")]
     Integer(i64),
+    /// A double.
     #[serde(rename = "f")]
     Float(Float),
     /// Without its point.
     #[serde(rename = "d")]
     Decimal(i128),
+    /// Text, which may be borrowed from a record.
     #[serde(rename = "t")]
     Text(Cow<'a, str>),
+    /// Binary data.
     #[serde(rename = "x")]
     Bytes(Box<Bytes>),
     /// A list's items, a struct's fields, or a map's pairs.
@@ -39,18 +45,21 @@ pub enum Value<'a> {
 pub struct Float(pub f64);
 
 impl Ord for Float {
+    #[inline]
     fn cmp(&self, other: &Float) -> Ordering {
         self.0.total_cmp(&other.0)
     }
 }
 
 impl PartialOrd for Float {
+    #[inline]
     fn partial_cmp(&self, other: &Float) -> Option<Ordering> {
         Some(self.cmp(other))
     }
 }
 
 impl PartialEq for Float {
+    #[inline]
     fn eq(&self, other: &Float) -> bool {
         self.cmp(other).is_eq()
     }
@@ -65,14 +74,18 @@ impl Hash for Float {
 }
 
 impl<'a> Value<'a> {
+    /// A [`Value::Float`].
+    #[inline]
     pub fn float(number: f64) -> Self {
         Value::Float(Float(number))
     }
 
+    /// A [`Value::Text`].
     pub fn text(text: impl Into<Cow<'a, str>>) -> Self {
         Value::Text(text.into())
     }
 
+    /// A [`Value::Bytes`] with a copy of the bytes.
     pub fn bytes(bytes: &[u8]) -> Self {
         Value::Bytes(Bytes::copy_from_slice(bytes).into())
     }
@@ -93,10 +106,14 @@ impl<'a> Value<'a> {
         }
     }
 
+    /// Whether the value is [`Value::Null`].
+    #[inline]
     pub fn is_null(&self) -> bool {
         matches!(self, Value::Null)
     }
 
+    /// `None` unless the value is a [`Value::Integer`].
+    #[inline]
     pub fn as_integer(&self) -> Option<i64> {
         match self {
             Value::Integer(number) => Some(*number),
@@ -104,6 +121,8 @@ impl<'a> Value<'a> {
         }
     }
 
+    /// `None` unless the value is a [`Value::Text`].
+    #[inline]
     pub fn as_text(&self) -> Option<&str> {
         match self {
             Value::Text(text) => Some(text),
@@ -112,6 +131,7 @@ impl<'a> Value<'a> {
     }
 
     /// None unless it is a list.
+    #[inline]
     pub fn items(&self) -> &[Value<'a>] {
         match self {
             Value::List(items) => items,
@@ -119,6 +139,7 @@ impl<'a> Value<'a> {
         }
     }
 
+    /// Copies any borrowed text.
     pub fn into_owned(self) -> Value<'static> {
         match self {
             Value::Null => Value::Null,
@@ -154,6 +175,8 @@ impl<'a> Value<'a> {
             }
     }
 
+    /// The sum of the values' [sizes](Self::size).
+    #[inline]
     pub fn size_of_all(values: &[Value<'_>]) -> usize {
         values.iter().map(Value::size).sum()
     }

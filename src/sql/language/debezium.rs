@@ -3,11 +3,10 @@
 use std::sync::Arc;
 
 use datafusion::common::{Result, TableReference};
-use datafusion::datasource::{provider_as_source, TableProvider, ViewTable};
+use datafusion::datasource::{TableProvider, ViewTable, provider_as_source};
 use datafusion::functions::core::expr_fn::get_field;
-use datafusion::logical_expr::{ident, LogicalPlanBuilder};
-
-use crate::read::Source;
+use datafusion::logical_expr::{LogicalPlanBuilder, ident};
+use klamm_sql_read::Source;
 
 /// An event's field with the row, which is null for a deletion.
 pub const AFTER: &str = "after";

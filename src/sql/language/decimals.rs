@@ -4,7 +4,7 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
 use datafusion::common::{DFSchema, Result, ScalarValue};
 use datafusion::logical_expr::planner::{ExprPlanner, PlannerResult, RawBinaryExpr};
-use datafusion::logical_expr::{cast, lit, Expr, ExprSchemable, Operator};
+use datafusion::logical_expr::{Expr, ExprSchemable, Operator, cast, lit};
 use datafusion::sql::sqlparser::ast::BinaryOperator::{Divide, Minus, Multiply, Plus};
 use klamm_value::Decimal;
 
@@ -51,7 +51,7 @@ impl ExprPlanner for DecimalLiterals {
 fn with_decimals(expr: Expr) -> Transformed<Expr> {
     let is_exact = match &expr {
         Expr::Literal(ScalarValue::Float64(Some(number)), _) => {
-            return decimal(*number).map_or(Transformed::no(expr), Transformed::yes)
+            return decimal(*number).map_or(Transformed::no(expr), Transformed::yes);
         }
         Expr::BinaryExpr(it) => {
             matches!(it.op, Operator::Plus | Operator::Minus | Operator::Multiply)

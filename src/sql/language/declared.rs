@@ -2,9 +2,8 @@
 //!
 //! A declared name matches the same members whatever the sample holds, or a continuous query would differ from its `SELECT`.
 
-use anyhow::{ensure, Result};
-
-use crate::data::{Field, Type};
+use anyhow::{Result, ensure};
+use klamm_sql_data::{Field, Type};
 
 /// Replaces the field of this name, or adds one. Nested fields ignore case if their column does.
 pub fn declare(fields: &mut Vec<Field>, mut declared: Field) -> Result<()> {

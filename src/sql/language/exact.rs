@@ -2,33 +2,22 @@
 
 use std::sync::Arc;
 
-use datafusion::arrow::compute::kernels::numeric;
-use datafusion::arrow::datatypes::{DataType, Field, FieldRef};
+use datafusion::arrow::datatypes::DataType;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
 use datafusion::common::{
-    not_impl_err, plan_err, DFSchema, JoinConstraint, JoinType, Result, ScalarValue,
+    DFSchema, JoinConstraint, JoinType, Result, ScalarValue, not_impl_err, plan_err,
 };
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::utils::merge_schema;
 use datafusion::logical_expr::{
-    cast, lit, BinaryExpr, Cast, ColumnarValue, Expr, ExprSchemable, LogicalPlan, Operator,
-    Projection, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, TryCast,
-    Volatility,
+    BinaryExpr, Cast, Expr, ExprSchemable, LogicalPlan, Projection, TryCast, cast, lit,
 };
 use datafusion::optimizer::AnalyzerRule;
-use datafusion::physical_expr_common::datum::apply;
 use datafusion::sql::sqlparser::ast::{SetExpr, SetOperator, SetQuantifier};
+use klamm_sql_data::Type;
+use klamm_sql_functions::{MILLISECONDS, checked_function, exact_function};
 
-use super::sliding::exact_function;
-use super::windows::MILLISECONDS;
-use crate::data::Type;
-
-const CHECKED: [(Operator, &str); 3] = [
-    (Operator::Plus, "add"),
-    (Operator::Minus, "subtract"),
-    (Operator::Multiply, "multiply"),
-];
 /// A sum of decimals has ten digits more, as far as 128 bits allow.
 const SUMMAND_DIGITS_MAX: u8 = 28;
 
@@ -39,7 +28,9 @@ pub fn check_join(node: &LogicalPlan, has_wildcard: bool) -> Result<TreeNodeRecu
         LogicalPlan::Join(join)
             if join.join_constraint == JoinConstraint::Using && loses_keys(join.join_type) =>
         {
-            plan_err!("this outer join needs ON instead of USING or NATURAL; coalesce(a.id, b.id) is the common column")
+            plan_err!(
+                "this outer join needs ON instead of USING or NATURAL; coalesce(a.id, b.id) is the common column"
+            )
         }
         _ => Ok(TreeNodeRecursion::Continue),
     }
@@ -64,11 +55,6 @@ pub fn check_set_operations(body: &SetExpr) -> Result<()> {
 /// `TIMESTAMP` takes an integer for microseconds.
 #[derive(Debug)]
 pub struct ExactNumbers;
-
-/// The operator that a function of this name has replaced.
-pub fn checked_operator(name: &str) -> Option<Operator> {
-    CHECKED.iter().find(|it| it.1 == name).map(|it| it.0)
-}
 
 impl AnalyzerRule for ExactNumbers {
     fn name(&self) -> &str {
@@ -120,17 +106,12 @@ pub fn rewrite_node(
 fn rewrite(mut expr: Expr, input: &DFSchema) -> Result<Transformed<Expr>> {
     let (name, arguments, is_distinct) = match &mut expr {
         Expr::BinaryExpr(BinaryExpr { left, op, right }) => {
-            let checked = CHECKED.iter().find(|it| it.0 == *op);
             let is_integer = |it: &Expr| it.get_type(input).is_ok_and(|it| it.is_integer());
-            let Some(&(operator, name)) = checked.filter(|_| is_integer(left) && is_integer(right))
+            let Some(function) =
+                checked_function(*op).filter(|_| is_integer(left) && is_integer(right))
             else {
                 return Ok(Transformed::no(expr));
             };
-            let function = ScalarUDF::from(Checked {
-                operator,
-                name,
-                signature: Signature::any(2, Volatility::Immutable),
-            });
             return Ok(Transformed::yes(
                 function.call(vec![std::mem::take(left), std::mem::take(right)]),
             ));
@@ -182,44 +163,4 @@ fn rewrite(mut expr: Expr, input: &DFSchema) -> Result<Transformed<Expr>> {
         _ => return Ok(Transformed::no(expr)),
     };
     Ok(Transformed::yes(expr))
-}
-
-#[derive(Debug, PartialEq, Eq, Hash)]
-struct Checked {
-    operator: Operator,
-    name: &'static str,
-    signature: Signature,
-}
-
-impl ScalarUDFImpl for Checked {
-    fn name(&self) -> &str {
-        self.name
-    }
-
-    fn signature(&self) -> &Signature {
-        &self.signature
-    }
-
-    fn return_type(&self, kinds: &[DataType]) -> Result<DataType> {
-        Ok(kinds[0].clone())
-    }
-
-    fn return_field_from_args(&self, call: ReturnFieldArgs) -> Result<FieldRef> {
-        let is_nullable = call.arg_fields.iter().any(|it| it.is_nullable());
-        Ok(Field::new(
-            self.name,
-            call.arg_fields[0].data_type().clone(),
-            is_nullable,
-        )
-        .into())
-    }
-
-    fn invoke_with_args(&self, call: ScalarFunctionArgs) -> Result<ColumnarValue> {
-        let kernel = match self.operator {
-            Operator::Plus => numeric::add,
-            Operator::Minus => numeric::sub,
-            _ => numeric::mul,
-        };
-        apply(&call.args[0], &call.args[1], kernel)
-    }
 }

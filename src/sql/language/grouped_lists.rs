@@ -2,7 +2,7 @@
 
 use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{Result, UnnestOptions};
-use datafusion::logical_expr::{ident, Aggregate, Expr, LogicalPlan, LogicalPlanBuilder};
+use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan, LogicalPlanBuilder, ident};
 
 const ITEM: &str = "__grouped_item";
 

@@ -2,13 +2,13 @@
 
 use std::ops::ControlFlow;
 
-use datafusion::common::{plan_err, Column, NullHandling, Result, TableReference, UnnestOptions};
+use datafusion::common::{Column, NullHandling, Result, TableReference, UnnestOptions, plan_err};
 use datafusion::logical_expr::planner::{
     PlannedRelation, RelationPlanner, RelationPlannerContext, RelationPlanning,
 };
-use datafusion::logical_expr::{ident, Expr, LogicalPlanBuilder};
+use datafusion::logical_expr::{Expr, LogicalPlanBuilder, ident};
 use datafusion::sql::sqlparser::ast::{
-    self, visit_expressions, Join, JoinConstraint, JoinOperator, TableFactor, TableWithJoins,
+    self, Join, JoinConstraint, JoinOperator, TableFactor, TableWithJoins, visit_expressions,
 };
 
 const ITEM: &str = "__item";

@@ -4,43 +4,55 @@ use std::collections::BTreeSet;
 use std::fmt::{self, Display};
 use std::time::Duration;
 
-use anyhow::{anyhow, bail, Context, Error, Result};
+use anyhow::{Context, Error, Result, anyhow, bail};
 use clap::ValueEnum;
 use datafusion::arrow::compute::kernels::cast_utils::parse_interval_month_day_nano;
 use klamm_model::TopicName;
+use klamm_sql_data::Field;
+use klamm_sql_functions::interval_micros;
 use serde::{Deserialize, Serialize};
 
-use super::interval_micros;
-use crate::data::Field;
-
+/// What `WITH (…)` sets for a continuous query. `None` means that an option isn't set.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Options {
+    /// Whether a single task runs the query, so that a record's effects on all keys appear together.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub consistent: Option<bool>,
+    /// The topic for the records and rows that fail.
     pub dead_letters: Option<String>,
+    /// The result's format.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub format: Option<Encoding>,
+    /// For how long windows and joins wait for delayed records.
     pub grace: Option<Duration>,
+    /// After this time without records, a partition no longer holds event time back.
     pub idle_timeout: Option<Duration>,
+    /// The columns of the result's key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<Vec<String>>,
+    /// The number of the result's partitions.
     pub partitions: Option<i32>,
     /// Set by `INSERT INTO`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub target: Option<Target>,
 }
 
+/// The format of a continuous query's result.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, ValueEnum)]
 #[serde(rename_all = "snake_case")]
 pub enum Encoding {
+    /// Avro, after the schema's id.
     Avro,
+    /// Plain JSON, with the schema's id in a header.
     Json,
+    /// Protobuf, after the schema's id.
     Protobuf,
 }
 
 /// Where `INSERT INTO` writes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Target {
+    /// The topic's name.
     pub topic: String,
     /// As the statement lists them, if it does.
     pub columns: Vec<String>,
@@ -54,14 +66,44 @@ pub struct Target {
 impl Options {
     pub(super) fn set(&mut self, name: &str, value: &str) -> Result<()> {
         match name {
-            "consistent" => self.consistent = Some(value.to_lowercase().parse().map_err(|_| anyhow!("consistent must be true or false"))?),
-            "dead_letters" => self.dead_letters = Some(value.parse::<TopicName>().map_err(Error::msg)?.to_string()),
-            "format" => self.format = Some(Encoding::from_str(value, true).map_err(|_| anyhow!("format must be avro, json or protobuf"))?),
+            "consistent" => {
+                self.consistent = Some(
+                    value
+                        .to_lowercase()
+                        .parse()
+                        .map_err(|_| anyhow!("consistent must be true or false"))?,
+                )
+            }
+            "dead_letters" => {
+                self.dead_letters =
+                    Some(value.parse::<TopicName>().map_err(Error::msg)?.to_string())
+            }
+            "format" => {
+                self.format = Some(
+                    Encoding::from_str(value, true)
+                        .map_err(|_| anyhow!("format must be avro, json or protobuf"))?,
+                )
+            }
             "grace" => self.grace = Some(parse_duration(value)?),
             "idle_timeout" => self.idle_timeout = Some(parse_duration(value)?),
-            "key" => self.key = Some(value.split(',').map(|it| it.trim().trim_matches('"').into()).collect()),
-            "partitions" => self.partitions = Some(value.parse().map_err(|_| anyhow!("partitions must be a number"))?),
-            _ => bail!("there is no option {name}, only consistent, dead_letters, format, grace, idle_timeout, key and partitions"),
+            "key" => {
+                self.key = Some(
+                    value
+                        .split(',')
+                        .map(|it| it.trim().trim_matches('"').into())
+                        .collect(),
+                )
+            }
+            "partitions" => {
+                self.partitions = Some(
+                    value
+                        .parse()
+                        .map_err(|_| anyhow!("partitions must be a number"))?,
+                )
+            }
+            _ => bail!(
+                "there is no option {name}, only consistent, dead_letters, format, grace, idle_timeout, key and partitions"
+            ),
         }
         Ok(())
     }

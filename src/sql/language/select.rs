@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
-use anyhow::{anyhow, ensure, Context, Result};
+use anyhow::{Context, Result, anyhow, ensure};
 use datafusion::common::DFSchema;
 use datafusion::logical_expr::ExprSchemable;
 use datafusion::sql::sqlparser::ast::{
@@ -12,31 +12,37 @@ use datafusion::sql::sqlparser::ast::{
 use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::Token;
+use klamm_sql_data::{Field, Struct, Type};
+use klamm_sql_read::{Envelopes, Formats, Metadata, PAYLOAD, SCHEMA, Source};
 
 use super::declared::{declare, have_same_name};
 use super::exact::check_set_operations;
 use super::statement::tokenize;
-use super::{debezium, lateral, table_function, time, wildcards, Dialect};
-use crate::data::{Field, Struct, Type};
-use crate::read::connect::{PAYLOAD, SCHEMA};
-use crate::read::{Envelopes, Formats, Metadata, Source};
+use super::{Dialect, debezium, lateral, table_function, time, wildcards};
 
 /// By the names that a query has for them.
 pub type Sources = BTreeMap<String, Source>;
 
+/// A query, with the topics and columns that it names.
 #[derive(Clone)]
 pub struct Select {
+    /// The query as it was written.
     pub text: String,
     pub(super) statement: Box<ast::Statement>,
+    /// The topics and columns that the query names.
     pub uses: Uses,
+    /// The rules by which the query is planned.
     pub dialect: Dialect,
 }
 
+/// The topics and columns that a query names.
 #[derive(Clone, Default)]
 pub struct Uses {
+    /// The topics, by the names that the query has for them.
     pub tables: BTreeMap<String, Table>,
     /// For each query around the one that is being visited, the names after its `WITH`, and how many of them are defined so far.
     scopes: Vec<(Vec<Ident>, usize)>,
+    /// Whether the query selects `*` anywhere.
     pub has_wildcard: bool,
     /// All words in lower case, those that occur without one of their fields, and those that occur with one.
     words: BTreeSet<String>,
@@ -47,7 +53,9 @@ pub struct Uses {
 /// What `FROM` says about a table.
 #[derive(Clone)]
 pub struct Table {
+    /// The topic's name, as it was written.
     pub topic: Ident,
+    /// The formats that the query names for the key and the value.
     pub formats: Formats,
     pub(super) has_change_events: bool,
     is_latest: Option<bool>,
@@ -89,10 +97,12 @@ impl Table {
 }
 
 impl Select {
+    /// Parses one query, with or without `EXPLAIN`.
     pub fn parse(text: &str) -> Result<Select> {
         Select::new(text, Select::parse_syntax(text)?)
     }
 
+    /// Only the syntax tree, for a caller that changes it before [`Select::new`].
     pub fn parse_syntax(text: &str) -> Result<ast::Statement> {
         let mut parser = parser(text)?;
         let statement = parser.parse_statement().map_err(|error| match text.to_uppercase().contains("SYSTEM_TIME") {
@@ -105,7 +115,10 @@ impl Select {
         );
         parser.expect_token(&Token::EOF)?;
         ensure!(
-            matches!(statement, ast::Statement::Query(_) | ast::Statement::Explain { .. }),
+            matches!(
+                statement,
+                ast::Statement::Query(_) | ast::Statement::Explain { .. }
+            ),
             "the statements are SELECT, INSERT INTO, EXPLAIN, DESCRIBE, SHOW TABLES, and for continuous queries CREATE, SHOW QUERIES, \
              SHOW CREATE, PAUSE, RESUME, ALTER and DROP"
         );
@@ -127,6 +140,7 @@ impl Select {
         }
     }
 
+    /// Whether the query begins with `EXPLAIN`.
     pub fn is_explain(&self) -> bool {
         matches!(*self.statement, ast::Statement::Explain { .. })
     }

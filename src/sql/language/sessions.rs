@@ -4,18 +4,17 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{DataType, IntervalUnit};
 use datafusion::common::tree_node::{Transformed, TransformedResult};
-use datafusion::common::{plan_err, Result};
+use datafusion::common::{Result, plan_err};
 use datafusion::functions_aggregate::min_max::max_udaf;
 use datafusion::functions_window::lead_lag::lag;
 use datafusion::logical_expr::expr::WindowFunction;
 use datafusion::logical_expr::{
-    cast, ident, when, Aggregate, ColumnarValue, Expr, ExprFunctionExt, LogicalPlan,
-    LogicalPlanBuilder, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
-    WindowFrame,
+    Aggregate, ColumnarValue, Expr, ExprFunctionExt, LogicalPlan, LogicalPlanBuilder,
+    ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility, WindowFrame, cast, ident,
+    when,
 };
-
-use super::time_of;
-use crate::data::Type;
+use klamm_sql_data::Type;
+use klamm_sql_functions::time_of;
 
 const PREVIOUS: &str = "__previous_time";
 const START: &str = "__session_start";
@@ -114,4 +113,5 @@ impl ScalarUDFImpl for Session {
     }
 }
 
+/// The message for a call of `session` outside of `GROUP BY`.
 pub const MISPLACED_SESSION: &str = "session(time, gap) belongs in GROUP BY, once and on its own";

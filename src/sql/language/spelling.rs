@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{self, Ident, VisitMut, VisitorMut};
+use klamm_sql_data::Field;
+use klamm_sql_read::Source;
 
 use super::{Select, Sources};
-use crate::data::Field;
-use crate::read::Source;
 
 /// The name that is meant: the same, or else the only one that differs in case.
 pub fn resolve<'a>(written: &str, names: impl Iterator<Item = &'a str>) -> Option<&'a str> {

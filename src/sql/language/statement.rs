@@ -1,6 +1,6 @@
 //! [`Statement`], and its parser.
 
-use anyhow::{bail, ensure, Context, Error, Result};
+use anyhow::{Context, Error, Result, bail, ensure};
 use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::parser::{IsOptional, Parser};
 use datafusion::sql::sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer};
@@ -12,23 +12,39 @@ use super::{Options, Select, Target};
 /// After these, `emit changes` is a topic with an alias.
 const BEFORE_NAMES: [&str; 4] = ["FROM", "JOIN", ",", "."];
 
+/// One statement of a script.
 pub enum Statement {
     /// Also with `EXPLAIN`.
     Select(Select, Emit),
+    /// `DESCRIBE`, as a query of the topic.
     Describe(Select),
+    /// `SHOW TABLES`.
     ShowTables,
+    /// `SHOW QUERIES`.
     ShowQueries,
+    /// `SHOW CREATE`, with the query's name.
     ShowCreate(String),
+    /// `CREATE STREAM` or `CREATE TABLE`.
     Create(Create),
+    /// The same after `EXPLAIN`.
     ExplainCreate(Create),
+    /// `INSERT INTO … VALUES`, which writes its rows once.
     InsertValues(Target, Select),
+    /// `INSERT INTO … SELECT`, which runs continuously.
     InsertSelect(Insert),
+    /// `PAUSE`, with the query's name.
     Pause(String),
+    /// `RESUME`, with the query's name.
     Resume(String),
+    /// `ALTER`, with the query's name and the options that change.
     Alter(String, Options),
+    /// `DROP`.
     Drop {
+        /// The query's name.
         name: String,
+        /// Whether a missing query is no error.
         if_exists: bool,
+        /// Whether the statement ends with `DELETE TOPIC`.
         deletes_topic: bool,
     },
 }
@@ -36,21 +52,36 @@ pub enum Statement {
 /// Whether a query ends with `EMIT CHANGES`.
 #[derive(Clone, Copy, PartialEq)]
 pub enum Emit {
+    /// The query reads the records that exist, and ends.
     Once,
-    Changes { limit: Option<usize> },
+    /// The query goes on to follow its topics.
+    Changes {
+        /// The query ends after this many rows.
+        limit: Option<usize>,
+    },
 }
 
+/// `CREATE STREAM` or `CREATE TABLE`.
 pub struct Create {
+    /// Whether the result is a stream or a table.
     pub kind: Kind,
+    /// The name of the query and of its result.
     pub name: String,
+    /// Whether an existing query with this name is no error.
     pub if_not_exists: bool,
+    /// What `WITH (…)` sets.
     pub options: Options,
+    /// The query after `AS`.
     pub select: Select,
 }
 
+/// `INSERT INTO … SELECT`: a continuous query that writes to another query's stream.
 pub struct Insert {
+    /// The stream and its columns.
     pub target: Target,
+    /// What `WITH (…)` sets.
     pub options: Options,
+    /// The query whose rows are written.
     pub select: Select,
 }
 
@@ -58,11 +89,14 @@ pub struct Insert {
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Kind {
+    /// Rows are only added.
     Stream,
+    /// Rows are also updated and removed.
     Table,
 }
 
 impl Kind {
+    /// The keyword in lower case.
     pub fn name(self) -> &'static str {
         match self {
             Kind::Stream => "stream",
@@ -118,7 +152,9 @@ pub fn tokenize(text: &str) -> Result<Vec<TokenWithSpan>> {
 
 /// One statement of a script.
 pub struct Input<'a> {
+    /// Begins at the statement's first token.
     pub parser: Parser<'static>,
+    /// All of the statement's tokens.
     pub tokens: &'a [TokenWithSpan],
     script: &'a str,
     line_starts: &'a [usize],
@@ -192,7 +228,10 @@ impl Input<'_> {
             true => self.options()?,
             false => Options::default(),
         };
-        ensure!(!self.is_next("("), "CREATE makes a continuous query, and needs AS SELECT. For a table that you write yourself, use `klamm topic create {name}`");
+        ensure!(
+            !self.is_next("("),
+            "CREATE makes a continuous query, and needs AS SELECT. For a table that you write yourself, use `klamm topic create {name}`"
+        );
         self.expect("AS")?;
         Ok(Create {
             kind,

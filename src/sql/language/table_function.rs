@@ -1,14 +1,16 @@
 //! The arguments of `records(…)` and `latest(…)`.
 
-use anyhow::{bail, ensure, Result};
+use anyhow::{Result, bail, ensure};
 use datafusion::sql::sqlparser::ast::{FunctionArg, Ident};
 use datafusion::sql::sqlparser::tokenizer::Token;
+use klamm_sql_read::{Format, Formats};
 
 use super::select::{joined, parser};
-use crate::read::{Format, Formats};
 
 pub fn arguments(function: &str, arguments: &[FunctionArg]) -> Result<(Ident, Formats)> {
-    let usage = format!("{function} takes one topic, and optionally formats, as in {function}(counts, key => 'string', value => 'long')");
+    let usage = format!(
+        "{function} takes one topic, and optionally formats, as in {function}(counts, key => 'string', value => 'long')"
+    );
     let [topic, options @ ..] = arguments else {
         bail!(usage)
     };

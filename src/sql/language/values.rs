@@ -3,10 +3,10 @@
 use std::collections::HashMap;
 use std::ops::ControlFlow;
 
-use anyhow::{ensure, Result};
-use datafusion::sql::sqlparser::ast::{self, visit_expressions_mut, Expr, SetExpr, Value};
+use anyhow::{Result, ensure};
+use datafusion::sql::sqlparser::ast::{self, Expr, SetExpr, Value, visit_expressions_mut};
 
-use super::{fill, text_of, Select};
+use super::{Select, fill, text_of};
 
 /// With more, a decimal has no room for any integer beside it.
 const SCALE_MAX: usize = 18;

@@ -5,9 +5,9 @@ use std::ops::ControlFlow;
 use datafusion::sql::sqlparser::ast::{
     self, ExcludeSelectItem, Expr, Ident, SelectItem, Visit, Visitor,
 };
+use klamm_sql_read::Metadata;
 
 use super::Select;
-use crate::read::Metadata;
 
 /// Lets `SELECT _key, *` have that column once.
 pub fn exclude_selected_metadata(items: &mut [SelectItem]) {

@@ -45,6 +45,7 @@ pub fn text(array: &ArrayRef, row: usize) -> Result<Option<String>> {
     }))
 }
 
+/// One row of these columns as a JSON object.
 pub fn json_object(fields: &Fields, columns: &[ArrayRef], row: usize) -> Result<String> {
     Ok(format!(
         "{{{}}}",

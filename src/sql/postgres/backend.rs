@@ -1,22 +1,19 @@
 //! [`Backend`]: carries out the commands of one client.
 
-use anyhow::{bail, ensure, Result};
+use anyhow::{Result, bail, ensure};
 use datafusion::sql::sqlparser::ast::{self, Expr};
 use indicatif::ProgressBar;
+use klamm_sql_language::{Emit, Kind, Select, Statement};
+use klamm_sql_postgres_values::PgType;
+use klamm_sql_session::{Answer, Columns, Query, Rows, Session, known_columns};
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::catalog::CatalogQuery;
 use super::command::{Command, QueryText};
 use super::errors::Code;
 use super::parameters::{self, Inference};
-use super::types::PgType;
-use super::variables::{Variables, READ_ONLY};
+use super::variables::{READ_ONLY, Variables};
 use super::{catalog, dialect};
-use crate::answer::{Answer, Columns, Rows};
-use crate::insert::known_columns;
-use crate::language::{Emit, Kind, Select, Statement};
-use crate::select::Query;
-use crate::session::Session;
 
 pub struct Backend {
     session: Session,
@@ -144,7 +141,7 @@ impl Backend {
                 Translated::OfTopics(values) => {
                     return self
                         .change_cluster(&Statement::InsertValues(target.clone(), values))
-                        .await
+                        .await;
                 }
                 Translated::OfCatalog(_) => bail!("INSERT can't read system tables"),
             },

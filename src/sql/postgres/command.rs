@@ -1,15 +1,15 @@
 //! [`Command`]: Klamm's statements, and those with which drivers manage a connection.
 
-use anyhow::{bail, ensure, Result};
+use anyhow::{Result, bail, ensure};
 use datafusion::sql::sqlparser::ast;
 use datafusion::sql::sqlparser::tokenizer::Token;
+use klamm_sql_language::{Emit, Input, Select, Statement, Target, parse_each};
 
 use super::catalog::simplified;
 use super::dialect::SCHEMA;
 use super::errors::Code;
 use super::limits::check_complexity;
 use super::variables::{DEFAULT_READ_ONLY, READ_ONLY};
-use crate::language::{parse_each, Emit, Input, Select, Statement, Target};
 
 pub enum Command {
     Empty,

@@ -3,8 +3,10 @@
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
 
-use anyhow::{bail, ensure, Result};
+use anyhow::{Result, bail, ensure};
 use datafusion::sql::sqlparser::ast::Expr;
+use klamm_sql_postgres_values::PgType;
+use pgwire::messages::PgWireFrontendMessage as Request;
 use pgwire::messages::data::{NoData, ParameterDescription};
 use pgwire::messages::extendedquery::{
     Bind, BindComplete, CloseComplete, Parse, ParseComplete, PortalSuspended,
@@ -14,7 +16,6 @@ use pgwire::messages::response::{
     CommandComplete, EmptyQueryResponse, ReadyForQuery, TransactionStatus,
 };
 use pgwire::messages::startup::ParameterStatus;
-use pgwire::messages::PgWireFrontendMessage as Request;
 
 use super::backend::{Backend, Outcome};
 use super::command::{self, Command};
@@ -23,7 +24,6 @@ use super::interrupts::Interrupts;
 use super::limits::{PORTALS_MAX, STATEMENTS_MAX};
 use super::parameters;
 use super::rows::{Cursor, Formats, Heading};
-use super::types::PgType;
 use super::wire::Writer;
 
 /// `None` for the unnamed statement or portal.

@@ -3,16 +3,16 @@
 use std::collections::HashSet;
 use std::ops::ControlFlow;
 
-use anyhow::{bail, Result};
+use anyhow::{Result, bail};
 use datafusion::sql::sqlparser::ast::{
-    self, visit_expressions_mut, visit_relations_mut, BinaryOperator, ExactNumberInfo, Expr, Ident,
-    ObjectName, OrderByKind, SelectItem, SetExpr, Value, VisitMut,
+    self, BinaryOperator, ExactNumberInfo, Expr, Ident, ObjectName, OrderByKind, SelectItem,
+    SetExpr, Value, VisitMut, visit_expressions_mut, visit_relations_mut,
 };
+use klamm_sql_language::{arguments_of, fill, text_of};
+use klamm_sql_postgres_values::Scalar;
 
 use super::parameters::{array, literal, split_array};
-use super::types::Scalar;
-use super::variables::{Variables, SERVER_VERSION};
-use crate::language::{arguments_of, fill, text_of};
+use super::variables::{SERVER_VERSION, Variables};
 
 /// The schema that all topics are in.
 pub const SCHEMA: &str = "public";
@@ -209,7 +209,7 @@ fn name_columns_in(query: &mut SetExpr) {
                         it @ (Expr::Identifier(_) | Expr::CompoundIdentifier(_)),
                     ) if seen.insert(name_of(it)) => continue,
                     SelectItem::ExprWithAlias { alias, .. } if seen.insert(alias.value.clone()) => {
-                        continue
+                        continue;
                     }
                     SelectItem::UnnamedExpr(expr) => (expr.clone(), name_of(expr)),
                     SelectItem::ExprWithAlias { expr, alias } => {

@@ -9,9 +9,8 @@ use datafusion::sql::sqlparser::tokenizer::TokenizerError;
 use klamm_client::ClientError;
 use klamm_command::output::escape;
 use klamm_model::ErrorCode;
-
-use crate::error::explain;
-use crate::tables::{Denied, UnknownTopic};
+use klamm_sql_output::explain;
+use klamm_sql_tables::{Denied, UnknownTopic};
 
 /// libpq takes a much longer message for another protocol.
 const MESSAGE_CHARS_MAX: usize = 5000;

@@ -5,12 +5,12 @@ use std::future::Future;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use anyhow::{bail, Result};
+use anyhow::{Result, bail};
 use klamm_model::lock;
 use pgwire::messages::cancel::CancelRequest;
 use pgwire::messages::startup::{BackendKeyData, SecretKey};
 use tokio::sync::watch;
-use tokio::time::{sleep_until, Instant};
+use tokio::time::{Instant, sleep_until};
 use uuid::Uuid;
 
 use super::errors::Code;

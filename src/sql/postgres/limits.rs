@@ -4,7 +4,7 @@
 
 use std::collections::HashMap;
 
-use anyhow::{ensure, Result};
+use anyhow::{Result, ensure};
 use datafusion::sql::sqlparser::keywords::Keyword::{self, *};
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
 
@@ -47,7 +47,12 @@ pub fn check_complexity(tokens: &[TokenWithSpan]) -> Result<()> {
     for TokenWithSpan { token, .. } in tokens {
         found.add(std::mem::replace(&mut previous, token), token);
         let (level, exceeded) = (&found.level, |it| Code::LimitExceeded.with(it));
-        ensure!(level.longest <= CHAIN_MAX, exceeded(format!("an expression may have {CHAIN_MAX} operators and keywords; for a list of values, use IN")));
+        ensure!(
+            level.longest <= CHAIN_MAX,
+            exceeded(format!(
+                "an expression may have {CHAIN_MAX} operators and keywords; for a list of values, use IN"
+            ))
+        );
         ensure!(
             found.tables <= TABLES_MAX,
             exceeded(format!(

@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
-use anyhow::{bail, ensure, Context, Result};
+use anyhow::{Context, Result, bail, ensure};
 use klamm_client::{Client, ClientConfig};
 use klamm_command::profile::Profile;
+use klamm_sql_read::Schemas;
+use klamm_sql_tables::Cluster;
 use klamm_transport::Stream;
 use pgwire::messages::startup::{
     Authentication, GssEncRequest, NegotiateProtocolVersion, SslRequest, Startup,
@@ -14,15 +16,13 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
+use super::Server;
 use super::backend::Backend;
 use super::connection::Connection;
 use super::errors::Code;
 use super::interrupts::Interrupts;
 use super::variables::Variables;
 use super::wire::{self, Reader, Writer};
-use super::Server;
-use crate::read::Schemas;
-use crate::tables::Cluster;
 
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(20);
 

@@ -3,19 +3,18 @@
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
-use anyhow::{bail, ensure, Context, Result};
+use anyhow::{Context, Result, bail, ensure};
 use bytes::Bytes;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::logical_expr::{self as logical, LogicalPlan};
-use datafusion::sql::sqlparser::ast::{self, visit_expressions_mut, Expr, Value};
+use datafusion::sql::sqlparser::ast::{self, Expr, Value, visit_expressions_mut};
+use klamm_sql_data::{DECIMAL_DIGITS_MAX, Field, TimeKind};
+use klamm_sql_language::{cells_of, fill};
+use klamm_sql_postgres_values::{PgType, Scalar, read_array, read_as_text};
 
-use super::binary;
 use super::dialect::{rewrite_expressions, string};
 use super::errors::Code;
 use super::rows::Formats;
-use super::types::{PgType, Scalar};
-use crate::data::{Field, TimeKind, DECIMAL_DIGITS_MAX};
-use crate::language::{cells_of, fill};
 
 /// With these OIDs, a client leaves a type to the server.
 const UNSPECIFIED: [u32; 2] = [0, 705];
@@ -195,9 +194,9 @@ pub fn decode(types: &[PgType], values: &[Option<Bytes>], formats: &Formats) -> 
 fn decode_one(kind: PgType, data: &[u8], is_binary: bool) -> Result<Expr> {
     match (kind.is_array, is_binary) {
         (false, false) => literal(kind.scalar, str::from_utf8(data)?),
-        (false, true) => literal(kind.scalar, &binary::read_as_text(kind.scalar, data)?),
+        (false, true) => literal(kind.scalar, &read_as_text(kind.scalar, data)?),
         (true, false) => array(kind, split_array(str::from_utf8(data)?)?),
-        (true, true) => array(kind, binary::read_array(kind.scalar, data)?),
+        (true, true) => array(kind, read_array(kind.scalar, data)?),
     }
 }
 

@@ -1,17 +1,16 @@
 //! [`Cursor`]: sends a result's rows as they are computed.
 
-use anyhow::{ensure, Result};
+use anyhow::{Result, ensure};
 use bytes::BytesMut;
 use datafusion::arrow::array::ArrayRef;
 use futures_util::TryStreamExt;
+use klamm_sql_postgres_values::{PgType, modifier, prepare_cells, write_cell};
+use klamm_sql_session::{Columns, Rows};
 use pgwire::messages::data::{DataRow, FieldDescription, RowDescription};
 
-use super::cells;
 use super::dialect::visible_name;
 use super::errors::Code;
-use super::types::{modifier, PgType};
 use super::wire::Writer;
-use crate::answer::{Columns, Rows};
 
 /// Whether values are text (0) or binary (1): no code for text, one for all values, or one for each.
 #[derive(Clone, Default)]
@@ -146,7 +145,7 @@ impl Cursor {
         if let Some(batch) = rows.batches.try_next().await? {
             let columns = batch.columns().iter().zip(&self.heading.columns);
             self.columns = columns
-                .map(|(values, (_, kind))| cells::prepare(values, *kind))
+                .map(|(values, (_, kind))| prepare_cells(values, *kind))
                 .collect::<Result<_>>()?;
             self.unsent = 0..batch.num_rows();
             return Ok(());
@@ -160,7 +159,7 @@ impl Cursor {
         for (index, (values, (_, kind))) in
             self.columns.iter().zip(&self.heading.columns).enumerate()
         {
-            cells::write(values, row, *kind, self.formats.is_binary(index), &mut data)?;
+            write_cell(values, row, *kind, self.formats.is_binary(index), &mut data)?;
         }
         Ok(DataRow::new(data, self.columns.len() as i16))
     }

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use anyhow::{bail, Result};
+use anyhow::{Result, bail};
+use klamm_sql_language::parse_duration;
 
 use super::errors::Code;
-use crate::language::parse_duration;
 
 /// Clients choose their catalog queries by it.
 pub const SERVER_VERSION: &str = concat!("14.0 (Klamm ", env!("CARGO_PKG_VERSION"), ")");

@@ -2,7 +2,7 @@
 //!
 //! That crate's own server isn't used, since it holds a prepared statement's whole result in memory.
 
-use anyhow::{ensure, Result};
+use anyhow::{Result, ensure};
 use bytes::{Buf, BytesMut};
 use klamm_transport::Stream;
 use pgwire::messages::response::{ErrorResponse, NoticeResponse};

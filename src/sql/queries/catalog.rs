@@ -1,19 +1,20 @@
 //! [`Catalog`]: the definitions of one user's queries, and what workers report about them.
 
-use anyhow::{anyhow, ensure, Context, Result};
+use anyhow::{Context, Result, anyhow, ensure};
 use klamm_client::{ProducerConfig, ProducerRecord};
 use klamm_model::{ErrorCode, Offset, Operation, Resource};
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
+use klamm_sql_language::resolve;
+use klamm_sql_planner::Definition;
+use klamm_sql_tables::Cluster;
 
-use super::definition::Definition;
 use super::journal::Journal;
 use super::status::Report;
-use crate::language::resolve;
-use crate::tables::Cluster;
 
 /// It leaves room for the names of a query and an operator in that of a topic.
 const PREFIX_BYTES_MAX: usize = 170;
 
+/// The definitions of one user's queries, and what workers report about them.
 pub struct Catalog {
     pub(super) cluster: Cluster,
     pub(super) prefix: String,
@@ -24,6 +25,7 @@ pub struct Catalog {
 }
 
 impl Catalog {
+    /// Reads the definitions of the user who is logged in.
     pub async fn open(cluster: &Cluster) -> Result<Catalog> {
         let mut catalog = Catalog::new(cluster, &prefix_of_user(cluster).await?);
         catalog.definitions.refresh().await?;
@@ -39,10 +41,12 @@ impl Catalog {
         }
     }
 
+    /// Whether a query has this name. Case matters only if the name would be ambiguous.
     pub fn has(&self, name: &str) -> bool {
         self.resolve(name).is_some()
     }
 
+    /// Fails if there is no such query, or this release can't read its definition.
     pub fn get(&self, name: &str) -> Result<&Definition> {
         let name = self
             .resolve(name)

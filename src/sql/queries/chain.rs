@@ -8,12 +8,12 @@ use anyhow::Result;
 use klamm_client::Isolation;
 use klamm_model::{Offset, Timestamp, TopicId};
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
+use klamm_sql_planner::{DEFAULT_IDLE_TIMEOUT, Definition};
+use klamm_sql_read::{Source, WrittenBy};
 use klamm_streams::Upstream;
-use tokio::time::{sleep, Instant};
+use tokio::time::{Instant, sleep};
 
-use super::definition::{Definition, DEFAULT_IDLE_TIMEOUT};
 use super::Catalog;
-use crate::read::{Source, WrittenBy};
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// For the tasks of a query that has caught up to announce their time, and to commit what that releases.

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use klamm_inspect::queries::State;
 use klamm_model::TopicId;
+use klamm_sql_language::Sources;
+use klamm_sql_tables::Cluster;
 use tokio::sync::Mutex;
 
-use super::definition::State;
 use super::Catalog;
-use crate::language::Sources;
-use crate::tables::Cluster;
 
 /// Reading the catalog would take longer than a look-up by key.
 const AGE_MAX: Duration = Duration::from_secs(5);
@@ -26,6 +26,7 @@ struct Known {
 }
 
 impl Failures {
+    /// A warning for each failed query whose result is among the sources.
     pub async fn warnings(&self, cluster: &Cluster, sources: &Sources) -> Vec<String> {
         let mut known = self.0.lock().await;
         if sources.values().any(|it| it.written_by.is_some())

@@ -1,11 +1,12 @@
 //! `INSERT INTO stream SELECT …`: a further query that writes to another's result.
 
-use anyhow::{bail, ensure, Context, Result};
+use anyhow::{Context, Result, bail, ensure};
+use klamm_inspect::queries::State;
+use klamm_sql_language::{Insert, Kind, Options, Sources, Target};
+use klamm_sql_planner::Definition;
 use uuid::Uuid;
 
-use super::definition::{Definition, State};
 use super::Catalog;
-use crate::language::{Insert, Kind, Options, Sources, Target};
 
 impl Catalog {
     /// Returns the messages for the user.

@@ -8,10 +8,9 @@ use klamm_client::replay::Until;
 use klamm_client::{ClientError, NewTopic, ProducerRecord};
 use klamm_model::{ErrorCode, Offset, TopicId};
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
-use serde::de::DeserializeOwned;
+use klamm_sql_tables::{Cluster, Reader, Slice, snapshot};
 use serde::Serialize;
-
-use crate::tables::{snapshot, Cluster, Reader, Slice};
+use serde::de::DeserializeOwned;
 
 /// Small segments are compacted sooner. Tombstones must outlast a read, whatever the brokers' default is.
 const SETTINGS: [(&str, &str); 3] = [

@@ -2,16 +2,16 @@
 
 use std::time::Duration;
 
-use anyhow::{bail, ensure, Context, Result};
+use anyhow::{Context, Result, bail, ensure};
+use klamm_inspect::queries::State;
 use klamm_model::Operation;
 use klamm_serdes::{NewSchema, SerdesError};
-use tokio::time::{sleep, Instant};
+use klamm_sql_language::{Create, Kind, Options, Select, Sources};
+use klamm_sql_planner::{Definition, Plan};
+use tokio::time::{Instant, sleep};
 
-use super::definition::{Definition, State};
-use super::journal::new_topic;
 use super::Catalog;
-use crate::continuous::Plan;
-use crate::language::{Create, Kind, Options, Select, Sources};
+use super::journal::new_topic;
 
 /// With event times, retention would delete the results of old input at once.
 const TIME_OF_WRITING: (&str, &str) = ("message.timestamp.type", "LogAppendTime");
@@ -20,6 +20,8 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 impl Catalog {
+    /// Plans a query, creates its result and stores its definition. The result has `input_partitions` partitions unless an option
+    /// sets them.
     pub async fn create(
         &mut self,
         create: &Create,
@@ -117,12 +119,21 @@ impl Catalog {
     }
 
     async fn register(&self, subject: &str, schema: &NewSchema) -> Result<u32> {
-        match self.cluster.schemas.registry.register(subject, schema).await {
-            Err(SerdesError::Refused(409 | 40901, _)) => bail!("an earlier topic has left another schema: remove it with `klamm schema delete {subject}`"),
+        match self
+            .cluster
+            .schemas
+            .registry
+            .register(subject, schema)
+            .await
+        {
+            Err(SerdesError::Refused(409 | 40901, _)) => bail!(
+                "an earlier topic has left another schema: remove it with `klamm schema delete {subject}`"
+            ),
             registered => Ok(registered?),
         }
     }
 
+    /// Sets the options that `changed` has, and keeps the others.
     pub async fn alter(&mut self, name: &str, changed: &Options) -> Result<()> {
         let query = self.get(name)?;
         self.check_dead_letters(changed, query.topic(), &query.sources)
@@ -152,11 +163,13 @@ impl Catalog {
         self.update(name, change).await.map(drop)
     }
 
+    /// Pauses a query, and waits for its workers to stop it.
     pub async fn pause(&mut self, name: &str) -> Result<()> {
         let query = self.set_state(name, State::Paused).await?;
         self.await_stop(&query).await
     }
 
+    /// Makes a query active again.
     pub async fn resume(&mut self, name: &str) -> Result<()> {
         self.set_state(name, State::Active).await.map(drop)
     }
@@ -169,7 +182,10 @@ impl Catalog {
                 .writers_of(query.topic_id)
                 .find(|it| it.options.target.is_some())
             {
-                bail!("first drop the query that inserts into the topic, without DELETE TOPIC: DROP QUERY {}", insert.name);
+                bail!(
+                    "first drop the query that inserts into the topic, without DELETE TOPIC: DROP QUERY {}",
+                    insert.name
+                );
             }
             self.cluster.require(Operation::Delete, &query.name).await?;
         }

@@ -1,27 +1,28 @@
 //! [`Runner`]: runs one query on one worker, and reports how it fares.
 
 use std::convert::Infallible;
-use std::sync::atomic::Ordering::Relaxed;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use anyhow::Result;
-use futures_util::future::{join_all, select_all};
 use futures_util::FutureExt;
+use futures_util::future::{join_all, select_all};
 use klamm_client::{ClientError, Producer, ProducerConfig, ProducerRecord, TransactionError};
-use klamm_model::{lock, Timestamp};
+use klamm_inspect::queries::State;
+use klamm_model::{Timestamp, lock};
+use klamm_sql_planner::Definition;
+use klamm_sql_read::Drift;
+use klamm_sql_topology::{Destination, FailedRows, SchemaIds};
 use klamm_streams::{Config, Counters, Error, Instance};
 use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout, Instant};
+use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
 use super::chain::Chain;
-use super::definition::{Definition, State};
-use super::status::{Report, ERROR_INTERVAL_MS};
+use super::status::{ERROR_INTERVAL_MS, Report};
 use super::{Catalog, WorkerArgs};
-use crate::continuous::{Destination, FailedRows, SchemaIds};
-use crate::read::Drift;
 
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 const RETRY_INTERVAL: Duration = Duration::from_secs(3);
@@ -226,7 +227,9 @@ impl Runner {
             && admin.group_offsets_so_far(group).await?.is_empty()
             && admin.group_offsets(group).await?.is_empty()
         {
-            let reason = format!("it has results, but the offsets of group {group} have expired or were deleted: create it again");
+            let reason = format!(
+                "it has results, but the offsets of group {group} have expired or were deleted: create it again"
+            );
             return Err(Error::Invalid(reason).into());
         }
         Ok(())

@@ -2,14 +2,15 @@
 
 use anyhow::Result;
 use klamm_inspect::queries::Query;
+use klamm_sql_data::{Row, Type, Value};
+use klamm_sql_planner::Definition;
 
-use super::definition::Definition;
 use super::Catalog;
-use crate::data::{Row, Type, Value};
 
-pub use klamm_inspect::queries::{Report, ERROR_INTERVAL_MS};
+pub use klamm_inspect::queries::{ERROR_INTERVAL_MS, Report};
 
 impl Catalog {
+    /// The columns of `SHOW QUERIES`.
     pub const STATUS_COLUMNS: [(&str, Type); 9] = [
         ("name", Type::Text),
         ("kind", Type::Text),
@@ -22,6 +23,7 @@ impl Catalog {
         ("error", Type::Text),
     ];
 
+    /// A row with the [status columns](Self::STATUS_COLUMNS) for each query.
     pub async fn statuses(&mut self) -> Result<Vec<Row>> {
         self.reports.refresh().await?;
         let mut rows = Vec::new();

@@ -1,41 +1,11 @@
 //! Adapts a running query to a new field, or to a fraction in a column of integers.
 
-use anyhow::{anyhow, ensure, Result};
+use anyhow::Result;
 use klamm_serdes::SerdesError;
+use klamm_sql_planner::Definition;
+use klamm_sql_read::{NewFields, Proposal, Source};
 
-use super::definition::Definition;
 use super::Catalog;
-use crate::continuous::Plan;
-use crate::language::{Encoding, Select};
-use crate::read::{NewFields, Proposal, Source};
-
-impl Definition {
-    /// Fails unless its state and its earlier results stay valid with the wider source.
-    pub async fn widened(&self, current: &Source, wider: &Source) -> Result<(Definition, Plan)> {
-        let (mut query, select) = (self.clone(), Select::parse(&self.select)?);
-        for (name, source) in query.sources.iter_mut().filter(|(_, it)| *it == current) {
-            *source = wider.clone();
-            ensure!(
-                select.uses.tables[name].allows(source)?,
-                "the column's type is declared"
-            );
-        }
-        let plan = query.plan().await.map_err(|_| {
-            anyhow!("its state or its expressions depend on the columns that it has")
-        })?;
-        let (before, value) = (self.plan().await?, &plan.results.value);
-        ensure!(
-            value.encoding != Encoding::Protobuf
-                || value.fields.starts_with(&before.results.value.fields),
-            "a field of Protobuf can't change its type or its number"
-        );
-        ensure!(
-            plan.uses_of_integers()? >= before.uses_of_integers()?,
-            "it divides or converts the column as an integer"
-        );
-        Ok((query, plan))
-    }
-}
 
 impl Catalog {
     /// Returns the reason if none of the choices is possible. Otherwise the definition has changed, and all workers restart the query.

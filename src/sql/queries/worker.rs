@@ -11,18 +11,19 @@ use klamm_client::ClientConfig;
 use klamm_command::connection::Bootstrap;
 use klamm_command::signals::stop_signal;
 use klamm_command::workers::id_prefix;
+use klamm_inspect::queries::State;
 use klamm_inspect::units::memory_size;
+use klamm_sql_language::parse_duration;
+use klamm_sql_planner::Definition;
+use klamm_sql_tables::Cluster;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
-use super::catalog::prefix_of_user;
-use super::definition::{Definition, State};
-use super::runner::Runner;
 use super::Catalog;
-use crate::language::parse_duration;
-use crate::tables::Cluster;
+use super::catalog::prefix_of_user;
+use super::runner::Runner;
 
 const REFRESH_INTERVAL: Duration = Duration::from_millis(500);
 /// After this long, a group notices that an input has more partitions.
@@ -30,20 +31,21 @@ const NEW_PARTITIONS_DELAY: Duration = Duration::from_secs(5);
 /// Without the cluster, a query can't commit or leave its group.
 const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// The options of `klamm sql serve` for continuous queries.
 #[derive(Clone, clap::Args)]
 pub struct WorkerArgs {
     /// Directory for a copy of the queries' state, which is rebuilt if it is lost
     #[arg(long, value_name = "DIR", default_value = "klamm-state")]
-    pub state_dir: PathBuf,
+    pub(crate) state_dir: PathBuf,
     /// Threads for each query
     #[arg(long, value_name = "N", default_value = "1")]
-    pub threads: NonZeroUsize,
+    pub(crate) threads: NonZeroUsize,
     /// How much state each of those threads keeps in memory
     #[arg(long, value_name = "SIZE", default_value = "32MiB", value_parser = memory_size)]
-    pub cache: usize,
+    pub(crate) cache: usize,
     /// How long the other workers wait for this one if it doesn't respond
     #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = parse_duration)]
-    pub session_timeout: Duration,
+    pub(crate) session_timeout: Duration,
 }
 
 struct Worker {

@@ -2,15 +2,15 @@
 
 use klamm_converters::{Converted, Fault};
 use klamm_schema::avro::model::{
-    self as model, next_as_json, skip, Items, Kind, Origin, Place, Primitive, Reader, Record,
-    Token, TypeId, Types,
+    self as model, Items, Kind, Origin, Place, Primitive, Reader, Record, Token, TypeId, Types,
+    next_as_json, skip,
 };
 use klamm_schema::avro::{AvroJson, AvroSchema};
+use klamm_sql_data::{Field, Struct, Type, Value};
 use klamm_value::Scalar;
 
-use super::{json, logical, Nesting};
-use crate::continuous::ORIGINAL_NAME;
-use crate::data::{Field, Struct, Type, Value};
+use super::markers::ORIGINAL_NAME;
+use super::{Nesting, json, logical};
 
 /// For the reader's errors, whose places aren't used: a [`Fault`] collects its own.
 const HERE: &Place<'static> = &Place::ROOT;

@@ -2,12 +2,13 @@
 
 use klamm_connect::{Schema, Type as Stored};
 use klamm_converters::is_special;
+use klamm_sql_data::{Field, Type};
 
-use super::{logical, DEPTH_MAX};
-use crate::data::{Field, Type};
+use super::{DEPTH_MAX, logical};
 
-/// The members of JsonConverter's envelope.
+/// The member of JsonConverter's envelope that describes the data.
 pub const SCHEMA: &str = "schema";
+/// The member of JsonConverter's envelope that has the data.
 pub const PAYLOAD: &str = "payload";
 
 pub fn field_of(name: &str, schema: &Schema) -> Field {

@@ -3,16 +3,17 @@
 use std::borrow::Cow;
 use std::sync::Mutex;
 
-use klamm_converters::{text_of, Converted, EnvelopeSchemas, Fault};
+use klamm_converters::{Converted, EnvelopeSchemas, Fault, text_of};
 use klamm_model::lock;
 use klamm_record::RecordView;
 use klamm_schema::{AvroJson, Framed, RecordPart, Schema};
+use klamm_sql_data::Value;
 use klamm_streams::format::FormatError;
 
 use super::writers::{Writer, Writers};
-use super::{avro, connect, json, protobuf, Envelopes, Metadata, Schemas, Source};
-use crate::data::Value;
+use super::{Envelopes, Metadata, Schemas, Source, avro, connect, json, protobuf};
 
+/// Turns a topic's records into rows.
 pub struct Decoder {
     /// With only the columns that are read.
     pub source: Source,
@@ -25,6 +26,7 @@ pub struct Decoder {
 }
 
 impl Decoder {
+    /// A decoder for the source's columns with these indexes, or for all of them.
     pub fn new(whole: &Source, columns: Option<&[usize]>, schemas: Schemas) -> Decoder {
         let source = whole.project(columns);
         Decoder {
@@ -59,6 +61,7 @@ impl Decoder {
         append().inspect_err(|_| cells.truncate(start))
     }
 
+    /// The record's row, with copies of its texts.
     pub fn row(
         &self,
         record: &RecordView<'_>,
@@ -69,6 +72,7 @@ impl Decoder {
         Ok(cells.into_iter().map(Value::into_owned).collect())
     }
 
+    /// The error for a record without a key in `latest(…)`.
     pub fn missing_key() -> FormatError {
         FormatError::malformed("it has no key, which latest() needs")
     }

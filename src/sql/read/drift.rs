@@ -5,13 +5,13 @@ use std::sync::{Arc, Mutex};
 use klamm_model::lock;
 use klamm_record::RecordView;
 use klamm_schema::RecordPart;
+use klamm_sql_data::{Field, Struct, Type};
 use klamm_streams::format::FormatError;
 use tokio::sync::watch;
 
 use super::decoder::unframe;
-use super::{Sample, Schemas, Source, FIELDS_MAX};
-use crate::continuous::is_result;
-use crate::data::{Field, Struct, Type};
+use super::markers::is_result;
+use super::{FIELDS_MAX, Sample, Schemas, Source};
 
 /// The tasks of a continuous query make proposals, and wait for its runner to decide. Clones share their state.
 #[derive(Clone, Default)]
@@ -21,15 +21,20 @@ pub struct Drift {
     refused: Arc<Mutex<Vec<(Source, String)>>>,
 }
 
+/// Other columns, with which a query could read a record that it now can't.
 pub struct Proposal {
+    /// The source as the query has it.
     pub current: Source,
     /// The best first: for the following records too, for this one, and for this one without its new fields.
     pub choices: Vec<(Source, NewFields)>,
 }
 
+/// What happens to the fields that a source has no columns for.
 #[derive(Clone, Copy, PartialEq)]
 pub enum NewFields {
+    /// The fields become columns.
     Add,
+    /// The query continues without the fields.
     Ignore,
 }
 
@@ -75,6 +80,7 @@ impl Drift {
         FormatError::Unavailable("it needs other columns".into())
     }
 
+    /// Waits until a task makes a proposal.
     pub async fn next_proposal(&self) -> Proposal {
         loop {
             _ = self.proposal.subscribe().wait_for(Option::is_some).await;

@@ -2,24 +2,25 @@
 
 use anyhow::Result;
 use indexmap::{IndexMap, IndexSet};
-use klamm_converters::{text_of, EnvelopeSchemas};
+use klamm_converters::{EnvelopeSchemas, text_of};
 use klamm_record::RecordView;
 use klamm_schema::protobuf::decode_message_path;
 use klamm_schema::{RecordPart, Schema, SchemaIdentifier};
 use klamm_serdes::{SchemaSource, SerdesError};
+use klamm_sql_data::{Field, Struct, Type};
 use klamm_streams::format::FormatError;
 use klamm_value::json::Lexer;
 
 use super::connect::{self, PAYLOAD};
 use super::decoder::unframe;
-use super::shape::{add_members, Members, Shape};
-use super::{avro, json_schema, protobuf, Envelopes, Formats, Schemas, Source, FIELDS_MAX};
-use crate::continuous::{is_result, TABLE_NAMESPACE};
-use crate::data::{Field, Struct, Type};
+use super::markers::{TABLE_NAMESPACE, is_result};
+use super::shape::{Members, Shape, add_members};
+use super::{Envelopes, FIELDS_MAX, Formats, Schemas, Source, avro, json_schema, protobuf};
 
 /// Binary data can seem to name any number of schemas.
 const SCHEMAS_MAX: usize = 100;
 
+/// Finds a topic's columns in some of its records.
 #[derive(Default)]
 pub struct Sample {
     formats: Formats,
@@ -34,6 +35,7 @@ pub struct Sample {
 }
 
 impl Sample {
+    /// An empty sample of records with these formats.
     pub fn new(formats: Formats) -> Sample {
         Sample {
             formats,
@@ -72,7 +74,7 @@ impl Sample {
     }
 
     /// The fields of its JSON. `None` if that has envelopes with a schema.
-    pub fn into_plain_fields(self) -> Option<Vec<Field>> {
+    pub(crate) fn into_plain_fields(self) -> Option<Vec<Field>> {
         self.payload
             .fields
             .is_empty()

@@ -3,15 +3,15 @@
 use std::sync::LazyLock;
 
 use datafusion::arrow::array::timezone::Tz;
-use datafusion::arrow::compute::kernels::cast_utils::{parse_decimal, string_to_datetime, Parser};
+use datafusion::arrow::compute::kernels::cast_utils::{Parser, parse_decimal, string_to_datetime};
 use datafusion::arrow::datatypes::{Date32Type, Decimal128Type, Time64MicrosecondType};
 use indexmap::IndexMap;
 use klamm_connect::{Schema, Type as Stored};
-use klamm_converters::{base64, part_of, read_logical, Converted, Fault};
+use klamm_converters::{Converted, Fault, base64, part_of, read_logical};
+use klamm_sql_data::{Field, Struct, Type, Value};
 use klamm_value::json::Lexer;
 
 use super::logical;
-use crate::data::{Field, Struct, Type, Value};
 
 /// A double holds all integers up to here.
 pub const EXACT_INTEGER_MAX: u128 = 1 << 53;

@@ -2,10 +2,10 @@
 
 use klamm_converters::connect_schema;
 use klamm_schema::json::{JsonSchema, Part};
+use klamm_sql_data::{Field, TimeKind, Type};
 
-use super::{connect, Nesting};
-use crate::continuous::SQL_TYPE;
-use crate::data::{Field, TimeKind, Type};
+use super::markers::SQL_TYPE;
+use super::{Nesting, connect};
 
 pub fn type_of(schema: &JsonSchema) -> Type {
     if let Some(schema) = connect_schema(schema) {

@@ -1,10 +1,10 @@
 //! Logical types as columns, and their values as cells. All formats share this.
 
 use klamm_converters::{Converted, Fault};
+use klamm_sql_data::{DECIMAL_DIGITS_MAX, Field, TimeKind, Type, Value};
 use klamm_value::{Decimal, Logical, Scalar, Typed, Unit};
 
 use super::json;
-use crate::data::{Field, TimeKind, Type, Value, DECIMAL_DIGITS_MAX};
 
 /// Of a column whose values each have their own. The product of two still has 20 digits before the point.
 const DEFAULT_SCALE: i8 = 9;
@@ -92,7 +92,9 @@ fn decimal(number: &Decimal, column: &Type) -> Converted<Value<'static>> {
         return json::convert(&format!("\"{number}\""), column);
     };
     let too_many = |side| {
-        Fault::new(format!("it has more digits {side} the point than {column}: declare the column as in FROM topic AS t (name TYPE), or a nested one as (parent STRUCT<name TYPE>)"))
+        Fault::new(format!(
+            "it has more digits {side} the point than {column}: declare the column as in FROM topic AS t (name TYPE), or a nested one as (parent STRUCT<name TYPE>)"
+        ))
     };
     let number = number
         .with_scale(scale.into())

@@ -4,15 +4,17 @@ use std::fmt::{self, Display};
 
 use klamm_converters::{Converted, Fault};
 use klamm_serdes::PlainFormat;
+use klamm_sql_data::{Type, Value};
 use serde::{Deserialize, Serialize};
 
 use super::json;
-use crate::data::{Type, Value};
 
 /// `None` where the records show it themselves.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Formats {
+    /// The format of the keys.
     pub key: Option<Format>,
+    /// The format of the values.
     pub value: Option<Format>,
 }
 
@@ -22,7 +24,7 @@ pub struct Formats {
 pub struct Format(PlainFormat);
 
 impl Format {
-    pub fn column_type(self) -> Type {
+    pub(crate) fn column_type(self) -> Type {
         match self.0 {
             PlainFormat::Short | PlainFormat::Integer | PlainFormat::Long => Type::Bigint,
             PlainFormat::Float | PlainFormat::Double => Type::Double,
@@ -31,11 +33,11 @@ impl Format {
         }
     }
 
-    pub fn to_json(self, bytes: &[u8]) -> Converted<String> {
+    pub(crate) fn to_json(self, bytes: &[u8]) -> Converted<String> {
         self.0.decode(bytes).map_err(Fault::new)
     }
 
-    pub fn read(self, bytes: &[u8]) -> Converted<Value<'static>> {
+    pub(crate) fn read(self, bytes: &[u8]) -> Converted<Value<'static>> {
         json::convert(&self.to_json(bytes)?, &self.column_type())
     }
 }

@@ -1,15 +1,15 @@
 //! Protobuf's types as columns, and its messages as rows.
 
 use klamm_converters::{Converted, Fault};
-use klamm_schema::protobuf::{logical as well_known, ProtobufSchema};
-use prost_reflect::prost::encoding::{decode_key, skip_field, DecodeContext};
+use klamm_schema::protobuf::{ProtobufSchema, logical as well_known};
+use klamm_sql_data::{Field, Struct, Type, Value};
+use prost_reflect::prost::encoding::{DecodeContext, decode_key, skip_field};
 use prost_reflect::prost::{DecodeError, Message};
 use prost_reflect::{
     DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, ReflectMessage, Value as Proto,
 };
 
-use super::{json, logical, Nesting};
-use crate::data::{Field, Struct, Type, Value};
+use super::{Nesting, json, logical};
 
 /// The digits of the largest `uint64`.
 const UINT64_DIGITS: u8 = 20;
@@ -226,7 +226,7 @@ fn convert(
         _ => {
             return Err(Fault::new(format!(
                 "its schema has another type than {kind}"
-            )))
+            )));
         }
     };
     json::convert(&as_json, kind)

@@ -1,7 +1,7 @@
 //! [`Schemas`]: the registry's schemas, each fetched once.
 
 use std::future::Future;
-use std::sync::{mpsc, Arc, Mutex, RwLock};
+use std::sync::{Arc, Mutex, RwLock, mpsc};
 
 use foldhash::HashMap;
 use klamm_model::{lock, read_lock, write_lock};
@@ -19,12 +19,14 @@ type History = Arc<[(u32, Schema)]>;
 /// Clones share the cache.
 #[derive(Clone)]
 pub struct Schemas {
+    /// The client with which schemas are fetched.
     pub registry: RegistryClient,
     known: Arc<RwLock<HashMap<SchemaIdentifier, Arc<Schema>>>>,
     histories: Arc<Mutex<HashMap<String, History>>>,
 }
 
 impl Schemas {
+    /// Begins with an empty cache.
     pub fn new(registry: RegistryClient) -> Schemas {
         Schemas {
             registry,
@@ -33,7 +35,7 @@ impl Schemas {
         }
     }
 
-    pub fn get(&self, id: SchemaIdentifier) -> Result<Arc<Schema>, FormatError> {
+    pub(crate) fn get(&self, id: SchemaIdentifier) -> Result<Arc<Schema>, FormatError> {
         if let Some(schema) = read_lock(&self.known).get(&id) {
             return Ok(schema.clone());
         }
@@ -51,7 +53,7 @@ impl Schemas {
     }
 
     /// It is fetched again unless it has the needed versions.
-    pub fn history(
+    pub(crate) fn history(
         &self,
         subject: &str,
         needed: [SchemaIdentifier; 2],
@@ -71,7 +73,7 @@ impl Schemas {
             Err(error) => {
                 return Err(FormatError::Unavailable(format!(
                     "can't get the versions of {subject}: {error}"
-                )))
+                )));
             }
         };
         histories().insert(subject.into(), history.clone());
@@ -99,6 +101,7 @@ impl Schemas {
         Ok(false)
     }
 
+    /// Puts a schema into the cache.
     pub fn add(&self, id: SchemaIdentifier, schema: Schema) -> Arc<Schema> {
         let schema = match schema {
             Schema::Protobuf(schema) => Schema::Protobuf(with_options(schema)),

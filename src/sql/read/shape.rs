@@ -2,11 +2,11 @@
 
 use indexmap::IndexMap;
 use klamm_converters::Converted;
+use klamm_sql_data::{DECIMAL_DIGITS_MAX, Field, TimeKind, Type};
 use klamm_value::json::Lexer;
 
-use super::json::{exact_timestamp, EXACT_INTEGER_MAX};
+use super::json::{EXACT_INTEGER_MAX, exact_timestamp};
 use super::{DEPTH_MAX, FIELDS_MAX};
-use crate::data::{Field, TimeKind, Type, DECIMAL_DIGITS_MAX};
 
 pub type Members = IndexMap<String, Shape>;
 

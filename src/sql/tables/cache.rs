@@ -14,12 +14,12 @@ use futures_util::TryFutureExt;
 use klamm_client::replay::{Replay, Until};
 use klamm_client::{ConsumerConfig, Isolation, StartAt, TopicMetadata};
 use klamm_command::ends::offsets_at;
-use klamm_model::{lock, Offset, Operation, TopicId};
+use klamm_model::{Offset, Operation, TopicId, lock};
 use klamm_protocol::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};
+use klamm_sql_read::{Formats, Schemas, Source};
 
 use super::indexed::{Condition, IndexedTable, StoredRecord};
 use super::{Cluster, Reader, Slice};
-use crate::read::{Formats, Schemas, Source};
 
 /// A table is dropped if nobody has read it for this long. One that didn't fit is then tried again.
 const UNUSED_MAX: Duration = Duration::from_secs(600);
@@ -27,11 +27,13 @@ const UNUSED_MAX: Duration = Duration::from_secs(600);
 const TOMBSTONE_AGE_MIN: Duration = Duration::from_secs(1);
 const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// Keeps the continuous tables that a server's users query in memory.
 pub struct TableCache {
     memory: Arc<dyn MemoryPool>,
     tables: Mutex<HashMap<TopicId, CachedTable>>,
 }
 
+/// One table of a [`TableCache`]. Clones share its rows.
 #[derive(Clone)]
 pub struct CachedTable(Arc<tokio::sync::Mutex<State>>);
 
@@ -59,6 +61,7 @@ pub struct Current {
 }
 
 impl TableCache {
+    /// A cache whose tables together take at most this much memory.
     pub fn new(bytes: usize) -> TableCache {
         TableCache {
             memory: Arc::new(GreedyMemoryPool::new(bytes)),
@@ -84,6 +87,7 @@ impl TableCache {
         is_new
     }
 
+    /// Drops the tables that nobody has read for ten minutes.
     pub fn drop_unused(&self) {
         lock(&self.tables).retain(|_, it| {
             !it.0

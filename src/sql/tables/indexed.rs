@@ -10,10 +10,8 @@ use indexmap::IndexMap;
 use klamm_model::{Offset, Timestamp};
 use klamm_record::RecordView;
 use klamm_schema::{RecordPart, SchemaIdentifier};
-
-use super::Versions;
-use crate::data::{value_at, Row, Value};
-use crate::read::{unframe, Decoder, Schemas, Source};
+use klamm_sql_data::{Row, Value, value_at};
+use klamm_sql_read::{Decoder, Schemas, Source, Versions, unframe};
 
 /// What a key takes besides its bytes and its value's, and what it takes in each index.
 const KEY_OVERHEAD_BYTES: usize = 230;
@@ -129,7 +127,7 @@ impl IndexedTable {
                             .iter()
                             .filter_map(|it| latest(&self.keys[*it]))
                             .cloned()
-                            .collect()
+                            .collect();
                     }
                 };
             }

@@ -16,16 +16,25 @@ const POLL_BYTES: usize = 512 << 10;
 /// Some offsets of a partition.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Slice {
+    /// The partition's index.
     pub partition: i32,
+    /// The offsets, not all of which need to have a record.
     pub offsets: Range<i64>,
 }
 
 impl Slice {
+    /// The number of offsets.
     pub fn len(&self) -> i64 {
         (self.offsets.end - self.offsets.start).max(0)
     }
+
+    /// Whether the slice has no offsets.
+    pub fn is_empty(&self) -> bool {
+        self.offsets.is_empty()
+    }
 }
 
+/// Reads slices of a topic, one after the other.
 pub struct Reader {
     replay: Replay,
     /// `None` if the slice is empty.
@@ -35,10 +44,12 @@ pub struct Reader {
 /// Consecutive records.
 pub struct Chunk {
     batches: Batches,
+    /// The offsets that the chunk covers.
     pub slice: Slice,
 }
 
 impl Chunk {
+    /// The records within the slice.
     pub fn records(&self) -> impl Iterator<Item = RecordView<'_>> {
         let records = self.batches.iter().flat_map(FetchedBatch::records);
         records.take_while(|it| it.offset.0 < self.slice.offsets.end)
@@ -46,11 +57,12 @@ impl Chunk {
 }
 
 impl Reader {
+    /// A reader that hasn't started on any slice.
     pub fn new(client: &Client, topic: &str) -> Reader {
         Reader::with_fetches_of(ConsumerConfig::default().partition_bytes_max, client, topic)
     }
 
-    pub fn with_fetches_of(bytes: i32, client: &Client, topic: &str) -> Reader {
+    pub(crate) fn with_fetches_of(bytes: i32, client: &Client, topic: &str) -> Reader {
         let config = ConsumerConfig {
             partition_bytes_max: bytes,
             poll_bytes_max: POLL_BYTES,

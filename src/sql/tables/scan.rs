@@ -1,10 +1,10 @@
 //! [`Scan`]: reads slices of a topic as batches of rows.
 
 use std::fmt::{self, Debug};
-use std::sync::atomic::Ordering::Relaxed;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
-use anyhow::{bail, Result};
+use anyhow::{Result, bail};
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::error::{DataFusionError, Result as PlanResult};
@@ -15,14 +15,14 @@ use datafusion::physical_plan::streaming::PartitionStream;
 use indexmap::IndexMap;
 use klamm_client::replay::Until;
 use klamm_record::RecordView;
+use klamm_sql_data::{Row, Value, batch_of};
+use klamm_sql_read::{Bounds, Decoder, Versions};
 use klamm_streams::format::FormatError;
 use tokio::sync::mpsc::Sender;
 
 use super::cache::CachedTable;
 use super::indexed::{Condition, StoredRecord};
-use super::{Bounds, Reader, Scans, Slice, Versions};
-use crate::data::{batch_of, Row, Value};
-use crate::read::Decoder;
+use super::{Reader, Scans, Slice};
 
 /// What a key of `latest` takes besides its bytes and its row.
 const KEY_OVERHEAD_BYTES: usize = 160;

@@ -11,25 +11,28 @@ use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::error::Result as PlanResult;
 use datafusion::logical_expr::{Expr, TableProviderFilterPushDown, TableType};
-use datafusion::physical_plan::streaming::StreamingTableExec;
 use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::streaming::StreamingTableExec;
 use indicatif::ProgressBar;
-use klamm_command::ends::{offsets_at, Offsets};
-use klamm_model::{lock, Timestamp};
+use klamm_command::ends::{Offsets, offsets_at};
+use klamm_model::{Timestamp, lock};
+use klamm_sql_read::{Bounds, Decoder, Metadata, Source};
 
 use super::cache::CachedTable;
 use super::indexed::Condition;
-use super::scan::{to_datafusion, Scan};
-use super::{Bounds, Cluster, Slice, Snapshots};
-use crate::read::{Decoder, Metadata, Source};
+use super::scan::{Scan, to_datafusion};
+use super::{Cluster, Slice, Snapshots};
 
 /// A scan of fewer offsets has a single reader, so its rows come in order.
 const OFFSETS_PER_READER_MIN: i64 = 100_000;
 
 /// What the scans of one statement share.
 pub struct Scans {
+    /// The connections of the statement's user.
     pub cluster: Cluster,
+    /// The offsets up to which the scans read.
     pub snapshots: Snapshots,
+    /// The tables that are read from memory, by their topics.
     pub cached: BTreeMap<String, CachedTable>,
     /// Counts offsets.
     pub progress: ProgressBar,
@@ -39,7 +42,9 @@ pub struct Scans {
     pub planned: Mutex<Vec<String>>,
 }
 
+/// A topic as one of DataFusion's tables.
 pub struct TopicTable {
+    /// The topic and its columns.
     pub source: Source,
     /// `None` in a continuous query, which only plans with it.
     pub scans: Option<Arc<Scans>>,

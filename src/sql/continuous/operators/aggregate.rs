@@ -5,35 +5,41 @@
 use std::time::Duration;
 
 use jiff::tz::TimeZone;
+use klamm_sql_data::Row;
+use klamm_sql_functions::{Accumulator, Call, last_instant_of};
+use klamm_sql_language::Dialect;
 use klamm_streams::{MapProcessor, MapScope, Timestamp};
 use serde::{Deserialize, Serialize};
 
-use super::accumulator::Accumulator;
+use super::change::{Failure, Outcome};
+use super::compact::Compact;
 use super::kept_values::KeptValues;
 use super::partial::Delta;
-use super::{after, emit, remove_range, Call, Operator, Partial, Result};
-use crate::continuous::compact::Compact;
-use crate::continuous::{Failure, Outcome};
-use crate::data::Row;
-use crate::language::{last_instant_of, Dialect};
+use super::{Operator, Partial, Result, after, emit, remove_range};
 
+/// `GROUP BY`: keeps the state of each group's calls.
 #[derive(Clone)]
 pub struct Aggregate {
+    /// The aggregate functions, in the order of their columns.
     pub calls: Vec<Call>,
     /// `None` if groups never close, or are sessions.
     pub window: Option<Window>,
     /// Whether a group has only one result, when it closes.
     pub is_final: bool,
+    /// The rules by which the query was planned.
     pub dialect: Dialect,
 }
 
+/// The window by which an [`Aggregate`] groups, and which closes its groups.
 #[derive(Clone)]
 pub struct Window {
     /// Where the key has its start.
     pub column: usize,
+    /// The window's length.
     pub size_micros: i64,
     /// Set if the start is a local time. Event time is still the instant.
     pub zone: Option<TimeZone>,
+    /// For how long after its end the window still takes rows.
     pub grace: Duration,
 }
 

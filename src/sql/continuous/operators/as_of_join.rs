@@ -7,19 +7,21 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::Bytes;
+use klamm_sql_data::{Row, Value};
+use klamm_sql_functions::Order;
 use klamm_streams::{MapProcessor, MapScope, Timestamp};
 use serde::{Deserialize, Serialize};
 
-use super::{after, emit, successor, trim, waiting, Order, Result, RESULT_BYTES_MAX};
-use crate::continuous::compact::Compact;
-use crate::continuous::{sortable, Change, Outcome};
-use crate::data::{Row, Value};
+use super::change::{Change, Outcome, sortable};
+use super::compact::Compact;
+use super::{Limits, Result, after, emit, successor, trim, waiting};
 
 const LEFT: usize = 0;
 const RIGHT: usize = 1;
 
 type Scope<'a, 'task> = MapScope<'a, 'task, AsOfJoin>;
 
+/// Joins each left row with the version on the right that was valid at the row's time.
 #[derive(Clone)]
 pub struct AsOfJoin {
     /// The number of each side's columns. A row has its time after them.
@@ -28,7 +30,10 @@ pub struct AsOfJoin {
     pub order: Order,
     /// Whether it also applies at its own time.
     pub is_inclusive: bool,
+    /// With a grace, left rows wait for their time, so that their results never change.
     pub grace: Option<Duration>,
+    /// When the operator pauses.
+    pub limits: Limits,
 }
 
 /// A left row's id, the row, and the version that its result has.
@@ -121,7 +126,7 @@ impl AsOfJoin {
     /// Continues from each of the names up to the first row whose version is right. It leaves some if it has to pause.
     fn revise(&self, outdated: &mut BTreeSet<Bytes>, scope: &mut Scope<'_, '_>) -> Result {
         let mut bytes = 0;
-        while let Some(from) = (bytes < RESULT_BYTES_MAX)
+        while let Some(from) = (bytes < self.limits.result_bytes_max)
             .then(|| outdated.pop_first())
             .flatten()
         {

@@ -4,51 +4,68 @@ use std::cmp::Ordering;
 use std::collections::VecDeque;
 use std::ops::Range;
 
+use klamm_sql_data::{Row, Value};
+use klamm_sql_functions::{Accumulator, Call, Function, Total};
 use serde::{Deserialize, Serialize};
 
-use super::accumulator::{Accumulator, Total};
-use super::{Call, Function};
-use crate::data::{Row, Value};
-
+/// A call of a window function.
 #[derive(Clone)]
 pub enum WindowCall {
+    /// `row_number`, `rank` and `dense_rank`.
     Rank(Rank),
     /// `lag` and `lead`. The next column has the default.
     Shift {
+        /// The column with the argument.
         column: usize,
+        /// How far away the other row is. Negative for an earlier row.
         rows: i64,
     },
+    /// A function of the rows in a frame.
     Framed {
+        /// The column with the argument.
         column: usize,
+        /// The rows that the function gets.
         frame: Frame,
+        /// What is computed from them.
         function: FrameFunction,
     },
 }
 
+/// How rows that sort alike are numbered.
 #[derive(Clone, Copy, PartialEq)]
 pub enum Rank {
+    /// `row_number`: 1, 2, 3.
     RowNumber,
+    /// `rank`: 1, 1, 3.
     WithGaps,
+    /// `dense_rank`: 1, 1, 2.
     Dense,
 }
 
+/// What is computed from a frame's rows.
 #[derive(Clone)]
 pub enum FrameFunction {
+    /// `first_value`.
     First,
+    /// `last_value`.
     Last,
+    /// An aggregate function, such as `sum`.
     Aggregate(Call),
 }
 
+/// The rows around the current row that a window function gets.
 #[derive(Clone)]
 pub struct Frame {
     /// `None` is the partition's first row.
     pub start: Option<Bound>,
+    /// The frame's last row.
     pub end: Bound,
 }
 
 /// Relative to the current row, and negative for earlier ones.
 #[derive(Clone)]
 pub enum Bound {
+    /// A number of rows.
     Rows(i64),
     /// The rows that sort like it.
     Peers,
@@ -57,6 +74,7 @@ pub enum Bound {
 }
 
 impl Bound {
+    /// Whether the bound lies after the current row and its peers.
     pub fn is_ahead(&self) -> bool {
         match self {
             Bound::Rows(rows) => *rows > 0,
@@ -184,7 +202,7 @@ impl<'a> Evaluator<'a> {
         let rows = self.rows;
         let (column, frame, function) = match *self.call {
             WindowCall::Rank(rank) => {
-                return Some(Value::Integer(rows[at].running.as_ref()?.0[rank as usize]))
+                return Some(Value::Integer(rows[at].running.as_ref()?.0[rank as usize]));
             }
             WindowCall::Shift {
                 column,

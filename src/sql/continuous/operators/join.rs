@@ -5,13 +5,13 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use klamm_sql_data::{Row, Value};
 use klamm_streams::{MapProcessor, MapScope};
 use serde::{Deserialize, Serialize};
 
-use super::{after, emit, successor, Result, RESULT_BYTES_MAX};
-use crate::continuous::step::Steps;
-use crate::continuous::{retry_later, sortable, Change, Failure, Outcome};
-use crate::data::{Row, Value};
+use super::change::{Change, Failure, Outcome, retry_later, sortable};
+use super::step::Steps;
+use super::{Limits, Result, after, emit, successor};
 
 type Scope<'a, 'task> = MapScope<'a, 'task, Join>;
 /// 0 is the left one.
@@ -19,6 +19,7 @@ type Side = usize;
 /// Two joined rows if they match, or why the condition has failed.
 type Pair = std::result::Result<Option<Row>, String>;
 
+/// Inner and outer joins, and the joins for `EXISTS` and `IN`.
 #[derive(Clone)]
 pub struct Join {
     /// The number of each side's columns. With an interval, a row has its time after them.
@@ -27,17 +28,22 @@ pub struct Join {
     pub is_outer: [bool; 2],
     /// Whether the results are the left rows, each with whether it has a partner.
     pub marks: bool,
+    /// Whether keys with a null can have partners.
     pub nulls_are_equal: bool,
     /// Computes what has to hold besides equal keys.
     pub condition: Option<Steps>,
     /// `None` if rows never expire.
     pub interval: Option<Interval>,
+    /// When the operator pauses.
+    pub limits: Limits,
 }
 
+/// How far apart in time the partners of a [`Join`] can be, which lets its rows expire.
 #[derive(Clone, Copy)]
 pub struct Interval {
     /// For each side, by how many microseconds a partner can be later.
     pub reach: [i64; 2],
+    /// How much longer a row waits for delayed partners.
     pub grace: Duration,
     /// Whether a row without a partner has its result only when it expires.
     pub is_final: bool,
@@ -135,7 +141,7 @@ impl Join {
                     .map(|row| Ok(row.as_ref().map(|it| self.pair(side, it, &partner.1)))),
             );
             partners.push((name, partner));
-            if bytes > RESULT_BYTES_MAX {
+            if bytes > self.limits.result_bytes_max {
                 break;
             }
         }
@@ -149,7 +155,7 @@ impl Join {
             let paired = self.meet(side, &change.id, &name, partner, versions, scope)?;
             *counts = [counts[0] + paired[0], counts[1] + paired[1]];
         }
-        Ok(bytes <= RESULT_BYTES_MAX)
+        Ok(bytes <= self.limits.result_bytes_max)
     }
 
     fn apply_condition(&self, pairs: &mut [Pair]) -> datafusion::common::Result<()> {

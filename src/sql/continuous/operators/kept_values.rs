@@ -1,15 +1,14 @@
 //! [`KeptValues`]: a group's values for one call. Each has an entry with how often it occurs, sorted so that a minimum or maximum
 //! comes first.
 
+use klamm_sql_data::Value;
+use klamm_sql_functions::{Accumulator, Call, Function, Total, interpolate, invert};
+use klamm_sql_language::Dialect;
 use klamm_streams::MapScope;
 use serde::de::IgnoredAny;
 
-use super::accumulator::{Accumulator, Total};
-use super::order::invert;
-use super::{Call, Function, Operator, Result};
-use crate::continuous::NAME_BYTES;
-use crate::data::Value;
-use crate::language::{interpolate, Dialect};
+use super::change::NAME_BYTES;
+use super::{Operator, Result};
 
 /// No record could hold a larger result.
 const COLLECTED_BYTES_MAX: usize = 16 << 20;

@@ -1,12 +1,13 @@
 //! [`Latest`]: turns a topic's records into the changes of each key's value.
 
+use klamm_sql_data::{Row, Value};
+use klamm_sql_read::Versions;
 use klamm_streams::{MapProcessor, MapScope};
 
-use super::{emit, Result};
-use crate::continuous::Outcome;
-use crate::data::{Row, Value};
-use crate::tables::Versions;
+use super::change::Outcome;
+use super::{Result, emit};
 
+/// Turns a topic's records into the changes of each key's value.
 pub struct Latest;
 
 impl Latest {
@@ -32,7 +33,12 @@ impl MapProcessor for Latest {
     type Output = Outcome;
 
     fn process(&self, input: Row, scope: &mut MapScope<'_, '_, Self>) -> Result {
-        let [Value::Integer(partition), Value::Integer(timestamp), ref row] = input[..] else {
+        let [
+            Value::Integer(partition),
+            Value::Integer(timestamp),
+            ref row,
+        ] = input[..]
+        else {
             unreachable!("it is what follows the key in `Latest::input`");
         };
         let mut versions: Versions<Option<Row>> = scope.get(&[])?.unwrap_or_default();

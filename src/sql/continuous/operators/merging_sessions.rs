@@ -2,21 +2,25 @@
 //!
 //! A key's map has its sessions, sorted by their starts. A row may come at any time, and join two of them.
 
+use klamm_sql_data::{Row, Value};
+use klamm_sql_functions::Call;
 use klamm_streams::{MapProcessor, MapScope};
 use serde::{Deserialize, Serialize};
 
-use super::{emit, successor, Call, Partial, Result};
-use crate::continuous::compact::Compact;
-use crate::continuous::{sortable, Change, Failure, Outcome};
-use crate::data::{Row, Value};
+use super::change::{Change, Failure, Outcome, sortable};
+use super::compact::Compact;
+use super::{Partial, Result, emit, successor};
 
 type Scope<'a, 'task> = MapScope<'a, 'task, MergingSessions>;
 
+/// `GROUP BY session(…)` without a grace, for rows that never change and calls that keep no values.
 #[derive(Clone)]
 pub struct MergingSessions {
+    /// The aggregate functions, in the order of their columns.
     pub calls: Vec<Call>,
     /// Where a result has the session's start.
     pub column: usize,
+    /// The longest pause within a session.
     pub gap_micros: i64,
 }
 

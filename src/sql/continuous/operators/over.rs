@@ -8,44 +8,46 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use indexmap::IndexMap;
+use klamm_sql_data::{Row, Value};
+use klamm_sql_functions::{Order, invert};
 use klamm_streams::{MapProcessor, MapScope};
 use serde::{Deserialize, Serialize};
 
+use super::change::{Change, Failure, Outcome};
+use super::compact::Compact;
 use super::frames::{Evaluator, Placed, Running};
-use super::order::invert;
-use super::{
-    emit, successor, trim, waiting, Bound, Order, Rank, Result, WindowCall, RESULT_BYTES_MAX,
-};
-use crate::continuous::compact::Compact;
-use crate::continuous::{Change, Failure, Outcome};
-use crate::data::{Row, Value};
+use super::{Bound, Limits, Rank, Result, WindowCall, emit, successor, trim, waiting};
 
 /// After the names of all rows.
 const END: [u8; 1] = [u8::MAX];
 /// Up to this limit, a result is identified by its number instead of its row.
 const NUMBERED_ROWS_MAX: i64 = 10_000;
 
-/// The changes of one call are often neighbours, so it begins with as many rows, up to this number.
-const FIRST_COUNT_MAX: usize = if cfg!(test) { 2 } else { 32 };
-
 type Scope<'a, 'task> = MapScope<'a, 'task, Over>;
 
+/// Window functions, and with them top-N, deduplication and `ORDER BY … LIMIT`.
 #[derive(Clone)]
 pub struct Over {
     /// The number of a row's own columns. After them come those of the order, and the calls' arguments.
     pub width: usize,
+    /// The order of a partition's rows.
     pub order: Order,
+    /// The window functions, in the order of their results.
     pub calls: Vec<WindowCall>,
     /// Only if all calls are ranks.
     pub limit: Option<RankLimit>,
     /// With a grace, rows wait for their time, so that their results never change.
     pub grace: Option<Duration>,
+    /// When the operator pauses.
+    pub limits: Limits,
 }
 
 /// Rows with a higher rank have no result.
 #[derive(Clone, Copy)]
 pub struct RankLimit {
+    /// The kind of rank that is limited.
     pub rank: Rank,
+    /// The last rank that has a result.
     pub highest: i64,
     /// Whether they are still stored, since they may move up.
     pub keeps_others: bool,
@@ -115,9 +117,9 @@ impl Over {
         }
         // A number passes from one row to another, so both changes must be known. Rows with a grace are in memory already.
         let may_pause = self.numbered_rows().is_none() && self.grace.is_none();
-        let mut count = revision.outdated.len().min(FIRST_COUNT_MAX);
+        let mut count = revision.outdated.len().min(self.limits.first_count_max);
         while let Some(from) = revision.outdated.first().cloned() {
-            if may_pause && revision.bytes > RESULT_BYTES_MAX {
+            if may_pause && revision.bytes > self.limits.result_bytes_max {
                 scope.pause(Compact(Vec::new()), &revision.outdated)?;
                 break;
             }

@@ -2,21 +2,21 @@
 
 use std::collections::BTreeMap;
 
+use klamm_sql_data::{Row, Value};
+use klamm_sql_functions::{Accumulator, Call};
 use klamm_streams::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::accumulator::Accumulator;
-use super::Call;
-use crate::continuous::columnar::Group;
-use crate::continuous::Change;
-use crate::data::{Row, Value};
+use super::change::Change;
+use super::columnar::Group;
 
+/// What some rows change in one group of an aggregate.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct Partial {
     /// How many more rows the group has.
-    pub rows: i64,
+    pub(crate) rows: i64,
     /// For each call.
-    pub deltas: Vec<Delta>,
+    pub(crate) deltas: Vec<Delta>,
 
     value_bytes: usize,
 }
@@ -30,6 +30,7 @@ pub enum Delta {
 
 impl Partial {
     /// Takes the calls' columns in a row that leaves the group, and in one that joins it. Returns its size.
+    #[inline]
     pub fn add(&mut self, calls: &[Call], old: Option<Row>, new: Option<Row>) -> usize {
         self.begin(calls);
         if let Some(row) = new {
@@ -75,7 +76,7 @@ impl Partial {
     }
 
     /// Those of the calls that keep no values.
-    pub fn totals(&self) -> impl Iterator<Item = &Accumulator> {
+    pub(crate) fn totals(&self) -> impl Iterator<Item = &Accumulator> {
         self.deltas.iter().filter_map(|delta| match delta {
             Delta::Total(it) => Some(it),
             Delta::Values(_) => None,

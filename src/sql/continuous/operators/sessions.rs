@@ -2,24 +2,28 @@
 
 use std::time::Duration;
 
+use klamm_sql_data::{Row, Value};
 use klamm_streams::{MapProcessor, MapScope};
 
-use super::{after, waiting, Aggregate, Partial, Result};
-use crate::continuous::compact::Compact;
-use crate::continuous::{sortable, Change, Outcome};
-use crate::data::{Row, Value};
+use super::change::{Change, Outcome, sortable};
+use super::compact::Compact;
+use super::{Aggregate, Partial, Result, after, waiting};
 
 /// The entry with the open session's first and last time. Its timers fire after those of the waiting rows.
 const OPEN: [u8; 2] = [u8::MAX, 2];
 
 type Scope<'a, 'task> = MapScope<'a, 'task, Sessions>;
 
+/// `GROUP BY session(…)` with a grace.
 #[derive(Clone)]
 pub struct Sessions {
+    /// Computes the result of each session.
     pub aggregate: Aggregate,
     /// Where a result has the session's start.
     pub column: usize,
+    /// The longest pause within a session.
     pub gap_micros: i64,
+    /// For how long rows wait, so that they can be put in order.
     pub grace: Duration,
 }
 

@@ -4,22 +4,26 @@
 //! key's map has the chunks, sorted by side and by the id of their first row.
 
 use bytes::Bytes;
+use klamm_sql_data::{Row, Value};
 use klamm_streams::{MapProcessor, MapScope, Timestamp};
 use serde::{Deserialize, Serialize};
 
-use super::{successor, Result, RESULT_BYTES_MAX};
-use crate::continuous::columnar::{Group, KeyedRows};
-use crate::continuous::{compact, sortable, Change, Outcome};
-use crate::data::{Row, Value};
+use super::change::{Change, Outcome, sortable};
+use super::columnar::{Group, KeyedRows};
+use super::{Limits, Result, compact, successor};
 
-/// About how much of the other side is read at once.
-const READ_BYTES: usize = RESULT_BYTES_MAX / 32;
+/// The other side is read in parts, each about this fraction of the limit on results.
+const READS_PER_PAUSE: usize = 32;
 
 type Scope<'a, 'task> = MapScope<'a, 'task, StreamJoin>;
 
+/// An inner join of rows that never change or expire.
 #[derive(Clone)]
 pub struct StreamJoin {
+    /// Whether keys with a null can have partners.
     pub nulls_are_equal: bool,
+    /// When the operator pauses.
+    pub limits: Limits,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -42,7 +46,7 @@ impl MapProcessor for StreamJoin {
         if !self.nulls_are_equal && scope.key().iter().any(Value::is_null) {
             return Ok(());
         }
-        if let Some(position) = meet_partners(side, &chunk, scope)? {
+        if let Some(position) = meet_partners(side, &chunk, self.limits, scope)? {
             return scope.pause((side, chunk), &position);
         }
         let first_id: Row = compact::take(&mut &*chunk)?;
@@ -51,6 +55,7 @@ impl MapProcessor for StreamJoin {
 }
 
 impl StreamJoin {
+    /// Adds rows to a chunk, the form in which the join takes and stores them.
     pub fn append(chunk: &mut Vec<u8>, (rows, Timestamp(timestamp)): (KeyedRows, Timestamp)) {
         match rows {
             KeyedRows::One(Change { id, new, .. }) => {
@@ -80,20 +85,26 @@ impl StreamJoin {
 }
 
 /// Returns where to continue, if it has to pause.
-fn meet_partners(side: u8, chunk: &[u8], scope: &mut Scope<'_, '_>) -> Result<Option<Position>> {
+fn meet_partners(
+    side: u8,
+    chunk: &[u8],
+    limits: Limits,
+    scope: &mut Scope<'_, '_>,
+) -> Result<Option<Position>> {
     let (mut from, mut done) = scope
         .paused_at::<Position>()?
         .map_or((vec![1 - side], 0), |(name, done)| (name.into(), done));
     let (mut own, mut bytes) = (Vec::new(), 0);
     loop {
-        let (chunks, has_more) = read_chunks(&from, scope)?;
+        let (chunks, has_more) =
+            read_chunks(&from, limits.result_bytes_max / READS_PER_PAUSE, scope)?;
         for (name, partners) in chunks {
             if own.is_empty() {
                 own = decode(chunk)?;
             }
             let partners = decode(&partners)?;
             for index in std::mem::take(&mut done)..own.len() * partners.len() {
-                if bytes > RESULT_BYTES_MAX {
+                if bytes > limits.result_bytes_max {
                     return Ok(Some((name.into(), index)));
                 }
                 let mut pair = [&own[index % own.len()], &partners[index / own.len()]];
@@ -111,17 +122,17 @@ fn meet_partners(side: u8, chunk: &[u8], scope: &mut Scope<'_, '_>) -> Result<Op
 type Chunks = Vec<(Vec<u8>, Bytes)>;
 
 /// Also returns whether their side may have more.
-fn read_chunks(from: &[u8], scope: &mut Scope<'_, '_>) -> Result<(Chunks, bool)> {
+fn read_chunks(from: &[u8], bytes_max: usize, scope: &mut Scope<'_, '_>) -> Result<(Chunks, bool)> {
     let (mut chunks, mut bytes) = (Chunks::new(), 0);
     for entry in scope.range::<Bytes>(from, &[from[0] + 1])? {
         let (name, chunk) = entry?;
         bytes += chunk.len();
         chunks.push((name, chunk));
-        if bytes > READ_BYTES {
+        if bytes > bytes_max {
             break;
         }
     }
-    Ok((chunks, bytes > READ_BYTES))
+    Ok((chunks, bytes > bytes_max))
 }
 
 fn decode(mut chunk: &[u8]) -> Result<Vec<Entry>> {

@@ -1,12 +1,12 @@
 //! Shortcuts for a top-N that forgets the rows beyond its limit.
 
 use foldhash::HashSet;
+use klamm_sql_data::{Row, Value};
 use klamm_streams::MapScope;
 
-use super::{emit, Over, Rank, RankLimit, Result};
-use crate::continuous::compact::Compact;
-use crate::continuous::Change;
-use crate::data::{Row, Value};
+use super::change::Change;
+use super::compact::Compact;
+use super::{Over, Rank, RankLimit, Result, emit};
 
 impl Over {
     /// Leaves out those of a partition's changes that the others push beyond the limit.
@@ -64,7 +64,7 @@ impl Over {
                 Some(Compact((first, first_id)))
                     if self.name_of(&first, &first_id) < self.name_of(&row, &id) =>
                 {
-                    continue
+                    continue;
                 }
                 first => first.map(|Compact((first, _))| self.result(&first, &ranks)),
             };

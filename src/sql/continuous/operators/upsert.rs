@@ -3,17 +3,18 @@
 //! Even a unique key has two rows for a moment if it passes from one row to another, as a rank does. The first row's removal must
 //! not delete the second.
 
+use klamm_sql_data::Row;
 use klamm_streams::{MapProcessor, MapScope};
 
-use super::{emit, Result};
-use crate::continuous::compact::Compact;
-use crate::continuous::{sortable, Change, Outcome};
-use crate::data::Row;
+use super::change::{Change, Outcome, sortable};
+use super::compact::Compact;
+use super::{Result, emit};
 
 /// The entry of the row that the table has. Those that it hides follow, by their ids.
 const VISIBLE: [u8; 1] = [0];
 const HIDDEN: u8 = 1;
 
+/// Gives a table one row for each value of the key that its user has chosen.
 #[derive(Clone)]
 pub struct Upsert {
     /// Otherwise a hidden row is never needed again.

@@ -1,12 +1,12 @@
 //! Holds rows until their grace has passed, so that an operator gets them in the order of their times. A row has its time in its
 //! last column.
 
+use klamm_sql_data::{Row, Value};
 use klamm_streams::MapScope;
 
-use super::{after, Operator, Result};
-use crate::continuous::compact::Compact;
-use crate::continuous::{sortable, Change};
-use crate::data::{Row, Value};
+use super::change::{Change, sortable};
+use super::compact::Compact;
+use super::{Operator, Result, after};
 
 /// The names of their entries and timers begin with this.
 const PREFIX: [u8; 2] = [u8::MAX, 1];

@@ -1,28 +1,20 @@
 //! Corrections that depend on the operands' types, most of them for intervals.
 
 use std::mem::take;
-use std::sync::{Arc, LazyLock};
 
-use datafusion::arrow::array::AsArray;
-use datafusion::arrow::datatypes::{
-    DataType, IntervalMonthDayNano, IntervalMonthDayNanoType, IntervalUnit,
-};
+use datafusion::arrow::datatypes::DataType;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TransformedResult};
-use datafusion::common::{exec_datafusion_err, DFSchema, Result, ScalarValue};
+use datafusion::common::{DFSchema, Result, ScalarValue};
 use datafusion::functions::expr_fn::{date_part, round};
 use datafusion::logical_expr::planner::{ExprPlanner, PlannerResult, RawBinaryExpr};
-use datafusion::logical_expr::{
-    cast, create_udf, lit, when, ColumnarValue, Expr, ExprSchemable, LogicalPlan, ScalarUDF,
-    Volatility,
-};
+use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, cast, lit, when};
 use datafusion::optimizer::AnalyzerRule;
+use klamm_sql_data::Type;
+use klamm_sql_functions::in_days;
 
-use crate::data::Type;
-use crate::language::exact::rewrite_node;
+use crate::exact::rewrite_node;
 
-const INTERVAL: DataType = DataType::Interval(IntervalUnit::MonthDayNano);
-const NANOS_PER_DAY: i128 = 86_400_000_000_000;
 /// A year has 365.25 days, and its twelve months only 360.
 const EXTRA_SECONDS_PER_YEAR: f64 = 5.25 * 86_400.0;
 
@@ -125,32 +117,4 @@ fn correct_call(expr: &Expr, input: &DFSchema) -> Option<Expr> {
             _ => return None,
         },
     )
-}
-
-/// The same length as whole days and a remainder. A month has 30 days.
-fn in_days(interval: Expr) -> Expr {
-    static IN_DAYS: LazyLock<ScalarUDF> = LazyLock::new(|| {
-        create_udf(
-            "in_days",
-            vec![INTERVAL],
-            INTERVAL,
-            Volatility::Immutable,
-            Arc::new(normalize),
-        )
-    });
-    IN_DAYS.call(vec![cast(interval, INTERVAL)])
-}
-
-fn normalize(arguments: &[ColumnarValue]) -> Result<ColumnarValue> {
-    let intervals = arguments[0].to_array(1)?;
-    let normalized = intervals
-        .as_primitive::<IntervalMonthDayNanoType>()
-        .try_unary::<_, IntervalMonthDayNanoType, _>(|it| {
-        let days = 30 * i128::from(it.months) + i128::from(it.days);
-        let nanos = days * NANOS_PER_DAY + i128::from(it.nanoseconds);
-        let days = i32::try_from(nanos / NANOS_PER_DAY)
-            .map_err(|_| exec_datafusion_err!("an interval is out of range"));
-        days.map(|days| IntervalMonthDayNano::new(0, days, (nanos % NANOS_PER_DAY) as i64))
-    })?;
-    Ok(ColumnarValue::Array(Arc::new(normalized)))
 }

@@ -7,12 +7,12 @@ use datafusion::sql::sqlparser::ast::{
     self, BinaryOperator, DataType, Expr, FunctionArg, FunctionArgExpr, FunctionArguments,
     SelectItem, TimezoneInfo, Visit, Visitor,
 };
+use klamm_sql_data::TimeKind::{self, Instant, Local};
+use klamm_sql_data::{Field, Type};
+use klamm_sql_functions::is_utc;
+use klamm_sql_read::Source;
 
-use super::functions::is_utc;
-use crate::data::TimeKind::{self, Instant, Local};
-use crate::data::{Field, Type};
-use crate::language::Sources;
-use crate::read::Source;
+use crate::Sources;
 
 #[derive(Default)]
 pub struct Kinds {
@@ -180,6 +180,7 @@ pub fn name_of(call: &ast::Function) -> String {
     call.name.to_string().to_lowercase()
 }
 
+/// A call's arguments, without the named ones and `*`.
 pub fn arguments_of(call: &ast::Function) -> Vec<&Expr> {
     let FunctionArguments::List(list) = &call.args else {
         return Vec::new();

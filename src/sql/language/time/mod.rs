@@ -2,7 +2,6 @@
 //!
 //! Instants and local times have the same type here, which makes a difference only in `AT TIME ZONE` and in a result's schema.
 
-mod functions;
 mod intervals;
 mod kinds;
 mod patterns;
@@ -13,13 +12,13 @@ use std::sync::Arc;
 use datafusion::common::Result;
 use datafusion::execution::FunctionRegistry;
 use datafusion::prelude::SessionContext;
+use klamm_sql_functions::time_functions;
 
-pub use functions::{instant_and_zone, last_instant_of};
 pub use kinds::{arguments_of, kind_of_type, local_times, text_of};
 pub use syntax::{fill, rewrite};
 
 pub fn install(context: &SessionContext) -> Result<()> {
-    functions::all()
+    time_functions()
         .into_iter()
         .for_each(|it| context.register_udf(it));
     context.add_analyzer_rule(Arc::new(intervals::Intervals));

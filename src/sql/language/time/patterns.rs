@@ -1,6 +1,6 @@
 //! PostgreSQL's patterns for `to_char`, `to_date` and `to_timestamp`, in the form of `strftime`.
 
-use datafusion::common::{plan_err, Result};
+use datafusion::common::{Result, plan_err};
 
 /// These may be in any case. Each comes before its own prefixes.
 const NUMBERS: [(&str, &str); 16] = [

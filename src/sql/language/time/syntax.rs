@@ -2,18 +2,18 @@
 
 use std::ops::ControlFlow;
 
-use datafusion::common::{plan_err, DataFusionError, Result};
+use datafusion::common::{DataFusionError, Result, plan_err};
 use datafusion::sql::sqlparser::ast::{
-    self, visit_expressions_mut, CastKind, DataType, Expr, VisitMut, VisitorMut,
+    self, CastKind, DataType, Expr, VisitMut, VisitorMut, visit_expressions_mut,
 };
 use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::parser::Parser;
+use klamm_sql_data::TimeKind;
+use klamm_sql_functions::Target;
 
-use super::functions::Target;
-use super::kinds::{arguments_of, kind_of_type, name_of, text_of, Kinds};
+use super::kinds::{Kinds, arguments_of, kind_of_type, name_of, text_of};
 use super::patterns;
-use crate::data::TimeKind;
-use crate::language::Sources;
+use crate::Sources;
 
 pub fn rewrite(statement: &mut ast::Statement, sources: &Sources) -> Result<()> {
     let mut rewriter = Rewriter(Kinds::new(statement, sources, false));
@@ -65,7 +65,11 @@ impl Rewriter {
         let function = match self.0.in_zone(time, zone) {
             Some(TimeKind::Local) => "utc_to_local",
             Some(TimeKind::Instant) => "local_to_utc",
-            None => return plan_err!("cast {time} to TIMESTAMPTZ if it is an instant, or to TIMESTAMP if it is a local time in {zone}"),
+            None => {
+                return plan_err!(
+                    "cast {time} to TIMESTAMPTZ if it is an instant, or to TIMESTAMP if it is a local time in {zone}"
+                );
+            }
         };
         Ok(Some(fill(
             &format!("{function}(check_timestamptz($0)::TIMESTAMPTZ, $1)"),
@@ -111,7 +115,7 @@ fn cast(value: &Expr, to: &DataType) -> Option<Expr> {
                 }
             ) =>
         {
-            return Some(fill(&format!("round($0)::{to}"), &[value]))
+            return Some(fill(&format!("round($0)::{to}"), &[value]));
         }
         _ => return None,
     };

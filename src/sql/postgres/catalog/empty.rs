@@ -7,10 +7,10 @@ use datafusion::sql::sqlparser::ast::{
     self, Expr, GroupByExpr, Ident, JoinOperator, SelectItem, SetExpr, SetOperator, TableFactor,
     VisitMut, VisitorMut,
 };
+use klamm_sql_language::fill;
 
 use super::name_of;
-use crate::language::fill;
-use crate::postgres::dialect::{self, rewrite_expressions};
+use crate::dialect::{self, rewrite_expressions};
 
 const EMPTY_TABLES: &str = "pg_am pg_attrdef pg_collation pg_constraint pg_depend pg_description pg_enum pg_extension pg_foreign_server \
     pg_foreign_table pg_get_keywords pg_index pg_indexes pg_inherits pg_matviews pg_opclass pg_partitioned_table pg_policy pg_proc pg_publication \

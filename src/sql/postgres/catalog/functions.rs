@@ -14,11 +14,12 @@ use datafusion::sql::sqlparser::keywords::{
     ALL_KEYWORDS, ALL_KEYWORDS_INDEX, RESERVED_FOR_TABLE_ALIAS,
 };
 use klamm_client::TopicMetadata;
+use klamm_sql_functions::{text_function, texts};
+use klamm_sql_language::{arguments_of, fill, text_of};
+use klamm_sql_postgres_values::PgType;
 
 use super::name_of;
-use crate::language::{arguments_of, fill, text_function, text_of, texts};
-use crate::postgres::dialect::{rewrite_expressions, string, SCHEMA};
-use crate::postgres::types::PgType;
+use crate::dialect::{SCHEMA, rewrite_expressions, string};
 
 pub fn translate(syntax: &mut ast::Statement) -> Result<()> {
     rewrite_expressions(syntax, |expr| {

@@ -8,29 +8,28 @@ use std::collections::{BTreeMap, HashMap};
 use std::ops::ControlFlow;
 use std::sync::LazyLock;
 
-use anyhow::{anyhow, Result};
+use anyhow::{Result, anyhow};
 use datafusion::arrow::array::{AsArray, RecordBatch};
 use datafusion::arrow::datatypes::Int64Type;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::prelude::{DataFrame, SessionConfig, SessionContext};
 use datafusion::sql::sqlparser::ast::{
-    self, visit_relations, Ident, ObjectName, TableFactor, VisitMut, VisitorMut,
+    self, Ident, ObjectName, TableFactor, VisitMut, VisitorMut, visit_relations,
 };
 use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::parser::Parser;
-use futures_util::{stream, StreamExt, TryStreamExt};
+use futures_util::{StreamExt, TryStreamExt, stream};
 use klamm_client::TopicMetadata;
 use klamm_model::Operation;
+use klamm_sql_data::{Row, TimeKind, Type, Value};
+use klamm_sql_language::plan_query;
+use klamm_sql_postgres_values::{PgType, modifier};
+use klamm_sql_read::{Metadata, Source};
+use klamm_sql_session::{Rows, Session, table_of};
+use klamm_sql_tables::snapshot;
 
 use super::dialect;
-use super::types::{modifier, PgType};
 use super::variables::Variables;
-use crate::answer::{table_of, Rows};
-use crate::data::{Row, TimeKind, Type, Value};
-use crate::language::plan_query;
-use crate::read::{Metadata, Source};
-use crate::session::Session;
-use crate::tables::snapshot;
 
 /// Lower ones are those of PostgreSQL's own objects.
 const FIRST_OID: i64 = 16_384;
@@ -80,8 +79,10 @@ pub struct CatalogQuery {
 /// asyncpg follows the types in a type recursively. Here only arrays contain another.
 pub fn simplified(query: &str) -> &str {
     match query.starts_with("WITH RECURSIVE typeinfo_tree(") {
-        true => "SELECT oid, 'pg_catalog' AS ns, typname AS name, 'b'::bytea AS kind, NULL AS basetype, typelem AS elemtype, \
-                 ','::bytea AS elemdelim, NULL AS range_subtype, NULL AS attrtypoids FROM pg_type WHERE oid = ANY($1::oid[])",
+        true => {
+            "SELECT oid, 'pg_catalog' AS ns, typname AS name, 'b'::bytea AS kind, NULL AS basetype, typelem AS elemtype, \
+                 ','::bytea AS elemdelim, NULL AS range_subtype, NULL AS attrtypoids FROM pg_type WHERE oid = ANY($1::oid[])"
+        }
         false => query,
     }
 }

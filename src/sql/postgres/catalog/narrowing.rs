@@ -5,11 +5,11 @@ use std::ops::ControlFlow;
 use datafusion::sql::sqlparser::ast::{
     self, BinaryOperator, Expr, SetExpr, TableFactor, Visit, Visitor,
 };
+use klamm_sql_language::{Select, fill};
 
 use super::functions::asks_for_search_path;
 use super::name_of;
-use crate::language::{fill, Select};
-use crate::postgres::dialect::{self, rewrite_expressions};
+use crate::dialect::{self, rewrite_expressions};
 
 const TABLES_OF_COLUMNS: [&str; 2] = ["pg_attribute", "information_schema.columns"];
 /// The topics, with the names by which conditions choose among them.

@@ -1,0 +1,10 @@
+//! Values, their types, and their form in Arrow.
+
+mod arrays;
+mod numbers;
+mod types;
+mod value;
+
+pub use arrays::{ColumnReader, array_of, batch_of, cast, value_at};
+pub use types::{DECIMAL_DIGITS_MAX, Field, MICROS_PER_DAY, Struct, TimeKind, Type};
+pub use value::{Float, Row, Value};

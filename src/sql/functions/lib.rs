@@ -1,0 +1,19 @@
+//! The functions that Klamm adds to DataFusion's, or computes more exactly. They run for each row or batch.
+//!
+//! `klamm-sql-language` decides where a query calls them.
+
+mod aggregates;
+mod checked;
+mod intervals;
+mod text;
+mod time;
+mod windows;
+
+pub use aggregates::{
+    Accumulator, Call, ExactPercentile, Function, Order, Total, exact_function, interpolate, invert,
+};
+pub use checked::{checked_function, checked_operator};
+pub use intervals::in_days;
+pub use text::{JsonOperators, text_function, text_functions, texts};
+pub use time::{Target, instant_and_zone, is_utc, last_instant_of, time_functions};
+pub use windows::{MILLISECONDS, interval_micros, pane_of, time_of, window_functions, window_of};

@@ -1,0 +1,172 @@
+//! Klamm's dialect: its own statements, and what it adds to DataFusion's queries.
+
+mod debezium;
+mod decimals;
+mod declared;
+mod exact;
+mod grouped_lists;
+mod lateral;
+mod options;
+mod select;
+mod sessions;
+mod spelling;
+mod statement;
+mod table_function;
+mod time;
+mod values;
+mod wildcards;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::{Field, FieldRef};
+use datafusion::common::{Result, TableReference};
+use datafusion::datasource::TableProvider;
+use datafusion::execution::runtime_env::RuntimeEnv;
+use datafusion::execution::{FunctionRegistry, SessionStateBuilder};
+use datafusion::functions_aggregate::percentile_cont::percentile_cont_udaf;
+use datafusion::logical_expr::LogicalPlan;
+use datafusion::logical_expr::planner::TypePlanner;
+use datafusion::prelude::{SQLOptions, SessionConfig, SessionContext};
+use datafusion::sql::sqlparser::ast;
+use klamm_sql_data::Type;
+use klamm_sql_functions::{ExactPercentile, JsonOperators, text_functions, window_functions};
+use klamm_sql_read::Source;
+use serde::{Deserialize, Serialize};
+
+pub use options::{Encoding, Options, Target, parse_duration};
+pub use select::{Select, Sources, Table, Uses};
+pub use sessions::{MISPLACED_SESSION, expand_sessions, session_of};
+pub use spelling::resolve;
+pub use statement::{Create, Emit, Input, Insert, Kind, Statement, is_complete, parse, parse_each};
+pub use time::{arguments_of, fill, text_of};
+pub use values::cells_of;
+
+/// The rules by which a query is planned. A stored query keeps them, since its state, keys and schema depend on them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub enum Dialect {
+    /// Times and decimal literals are computed as in DataFusion, and a stream writes the column `_key` as text.
+    #[default]
+    #[serde(rename = "0.3")]
+    First,
+    /// The rules of each new query.
+    #[serde(rename = "0.4")]
+    Current,
+}
+
+impl Dialect {
+    /// Whether the rules are [`Dialect::First`].
+    pub fn is_first(&self) -> bool {
+        *self == Dialect::First
+    }
+}
+
+/// A context for one statement.
+pub fn context(mut config: SessionConfig, runtime: Arc<RuntimeEnv>) -> SessionContext {
+    let options = config.options_mut();
+    // `Select` matches names itself, since JSON's are often in mixed case.
+    options.sql_parser.enable_ident_normalization = false;
+    options.sql_parser.map_string_types_to_utf8view = false;
+    // Scans are parallel already, and a partition's rows keep their order.
+    options.optimizer.enable_round_robin_repartition = false;
+    let state = SessionStateBuilder::new()
+        .with_config(config)
+        .with_runtime_env(runtime)
+        .with_default_features()
+        .with_type_planner(Arc::new(Microseconds))
+        .with_relation_planners(vec![Arc::new(lateral::LateralUnnest)])
+        .with_analyzer_rule(Arc::new(exact::ExactNumbers));
+    let context = SessionContext::new_with_state(state.build());
+    window_functions()
+        .into_iter()
+        .chain([sessions::function()])
+        .chain(text_functions())
+        .for_each(|it| context.register_udf(it));
+    context.register_udaf(ExactPercentile(percentile_cont_udaf()).into());
+    context
+}
+
+impl Select {
+    /// The names of the columns and fields that are certain to be local times, if they are timestamps.
+    pub fn local_times(&self, sources: &Sources) -> Result<BTreeSet<String>> {
+        if self.dialect.is_first() {
+            return Ok(BTreeSet::new());
+        }
+        let mut statement = self.spelled_as_in(sources);
+        time::rewrite(&mut statement, sources)?;
+        Ok(time::local_times(&statement, sources))
+    }
+
+    /// The plan before any analysis, with a table for each source.
+    pub async fn plan(
+        &self,
+        context: &SessionContext,
+        sources: &Sources,
+        table: impl Fn(&Source) -> Arc<dyn TableProvider>,
+    ) -> Result<LogicalPlan> {
+        expand_sessions(self.plan_as_written(context, sources, table).await?, |_| {
+            false
+        })
+    }
+
+    /// The same, but it can't run if it has sessions.
+    pub async fn plan_as_written(
+        &self,
+        context: &SessionContext,
+        sources: &Sources,
+        table: impl Fn(&Source) -> Arc<dyn TableProvider>,
+    ) -> Result<LogicalPlan> {
+        for (name, source) in sources {
+            let table = match self
+                .uses
+                .tables
+                .get(name)
+                .is_some_and(|it| it.has_change_events)
+            {
+                true => debezium::view(name, source, table(source))?,
+                false => table(source),
+            };
+            context.register_table(TableReference::bare(&**name), table)?;
+        }
+        let mut statement = self.spelled_as_in(sources);
+        if !self.dialect.is_first() {
+            context
+                .clone()
+                .register_expr_planner(Arc::new(decimals::DecimalLiterals))?;
+            context
+                .clone()
+                .register_expr_planner(Arc::new(JsonOperators))?;
+            time::install(context)?;
+            time::rewrite(&mut statement, sources)?;
+        }
+        let plan = plan_query(context, statement).await?;
+        plan.apply_with_subqueries(|node| exact::check_join(node, self.uses.has_wildcard))?;
+        grouped_lists::expand(plan)
+    }
+}
+
+/// Refuses any statement that does more than read.
+pub async fn plan_query(
+    context: &SessionContext,
+    statement: ast::Statement,
+) -> Result<LogicalPlan> {
+    let statement = datafusion::sql::parser::Statement::Statement(statement.into());
+    let plan = context.state().statement_to_plan(statement).await?;
+    let queries_only = SQLOptions::new()
+        .with_allow_ddl(false)
+        .with_allow_dml(false)
+        .with_allow_statements(false);
+    queries_only.verify_plan(&plan)?;
+    Ok(plan)
+}
+
+/// Gives `TIMESTAMP` the unit of topics' columns. In nanoseconds it would end in 2262.
+#[derive(Debug)]
+struct Microseconds;
+
+impl TypePlanner for Microseconds {
+    fn plan_type_field(&self, kind: &ast::DataType) -> Result<Option<FieldRef>> {
+        let is_timestamp = matches!(kind, ast::DataType::Timestamp(None, _));
+        Ok(is_timestamp.then(|| Field::new("", Type::Timestamp.to_arrow(), true).into()))
+    }
+}

@@ -1,0 +1,195 @@
+//! A result's values in PostgreSQL's text and binary formats.
+
+use anyhow::{Context, Result};
+use bytes::{BufMut, BytesMut};
+use datafusion::arrow::array::{Array, ArrayRef, AsArray};
+use datafusion::arrow::datatypes::{
+    DataType, Date32Type, DurationMicrosecondType, Float32Type, Float64Type, Int64Type,
+    IntervalMonthDayNanoType, IntervalUnit, Time64MicrosecondType, TimeUnit::Microsecond,
+    TimestampMicrosecondType,
+};
+use klamm_sql_data::{MICROS_PER_DAY, cast};
+
+use super::binary::{EPOCH_DAYS, EPOCH_MICROS, write_numeric};
+use super::types::{PgType, Scalar};
+
+/// Casts a column to the one type in which [`write_cell`] takes this kind of value.
+pub fn prepare_cells(values: &ArrayRef, kind: PgType) -> Result<ArrayRef> {
+    let target = match (kind.scalar, values.data_type()) {
+        _ if kind.is_array => return Ok(values.clone()),
+        (Scalar::Int2 | Scalar::Int4 | Scalar::Int8, _) => DataType::Int64,
+        (Scalar::Float8, _) => DataType::Float64,
+        (Scalar::Bytea, _) => DataType::Binary,
+        (Scalar::Date, _) => DataType::Date32,
+        (Scalar::Time, _) => DataType::Time64(Microsecond),
+        (Scalar::Timestamp | Scalar::Timestamptz, _) => DataType::Timestamp(Microsecond, None),
+        (Scalar::Interval, DataType::Duration(_)) => DataType::Duration(Microsecond),
+        (Scalar::Interval, _) => DataType::Interval(IntervalUnit::MonthDayNano),
+        (_, DataType::Null) => DataType::Utf8,
+        _ => return Ok(values.clone()),
+    };
+    Ok(cast(values, &target)?)
+}
+
+/// Appends the value after its length.
+pub fn write_cell(
+    values: &ArrayRef,
+    row: usize,
+    kind: PgType,
+    is_binary: bool,
+    out: &mut BytesMut,
+) -> Result<()> {
+    out.put_i32(-1);
+    if values.is_valid(row) {
+        let start = out.len();
+        match is_binary {
+            true => write_binary(values, row, kind, out)?,
+            false => out.put_slice(text(values, row, kind)?.as_bytes()),
+        }
+        let length = i32::try_from(out.len() - start)?;
+        out[start - 4..start].copy_from_slice(&length.to_be_bytes());
+    }
+    Ok(())
+}
+
+fn write_binary(values: &ArrayRef, row: usize, kind: PgType, out: &mut BytesMut) -> Result<()> {
+    match kind.scalar {
+        _ if kind.is_array => {
+            let items = items_at(values, row, kind)?;
+            let header = [
+                (!items.is_empty()).into(),
+                (items.null_count() > 0).into(),
+                kind.item().oid(),
+            ];
+            let dimension = (!items.is_empty()).then_some([items.len() as u32, 1]);
+            header
+                .into_iter()
+                .chain(dimension.into_iter().flatten())
+                .for_each(|it| out.put_u32(it));
+            (0..items.len())
+                .try_for_each(|index| write_cell(&items, index, kind.item(), true, out))?;
+        }
+        Scalar::Bool => out.put_u8(values.as_boolean().value(row).into()),
+        Scalar::Int2 | Scalar::Int4 | Scalar::Int8 => out.put_int(
+            values.as_primitive::<Int64Type>().value(row),
+            kind.size() as usize,
+        ),
+        Scalar::Float4 => out.put_f32(values.as_primitive::<Float32Type>().value(row)),
+        Scalar::Float8 => out.put_f64(values.as_primitive::<Float64Type>().value(row)),
+        Scalar::Numeric => write_numeric(&text(values, row, kind)?, out),
+        Scalar::Bytea => out.put_slice(values.as_binary::<i32>().value(row)),
+        Scalar::Date => out.put_i32(
+            values
+                .as_primitive::<Date32Type>()
+                .value(row)
+                .saturating_sub(EPOCH_DAYS),
+        ),
+        Scalar::Time => out.put_i64(values.as_primitive::<Time64MicrosecondType>().value(row)),
+        Scalar::Timestamp | Scalar::Timestamptz => out.put_i64(
+            values
+                .as_primitive::<TimestampMicrosecondType>()
+                .value(row)
+                .saturating_sub(EPOCH_MICROS),
+        ),
+        Scalar::Interval => {
+            let (months, days, micros) = interval_at(values, row);
+            out.put_i64(micros);
+            out.put_i32(days);
+            out.put_i32(months);
+        }
+        _ => out.put_slice(text(values, row, kind)?.as_bytes()),
+    }
+    Ok(())
+}
+
+fn text(values: &ArrayRef, row: usize, kind: PgType) -> Result<String> {
+    let usual = || klamm_sql_output::text(values, row).map(Option::unwrap_or_default);
+    Ok(match kind.scalar {
+        _ if kind.is_array => array_text(&items_at(values, row, kind)?, kind.item())?,
+        Scalar::Bool => usual()?[..1].into(),
+        Scalar::Float4 | Scalar::Float8 => {
+            usual()?.trim_end_matches(".0").replace("inf", "Infinity")
+        }
+        Scalar::Date | Scalar::Timestamp => date_text(&usual()?, "")?,
+        Scalar::Timestamptz => date_text(&usual()?, "+00")?,
+        Scalar::Time => without_final_zeros(&usual()?).into(),
+        Scalar::Interval => interval_text(interval_at(values, row)),
+        // PostgreSQL's text never has this character, and some clients would silently drop all that follows it.
+        _ => usual()?.replace('\0', "\u{2400}"),
+    })
+}
+
+fn items_at(lists: &ArrayRef, row: usize, kind: PgType) -> Result<ArrayRef> {
+    prepare_cells(&lists.as_list::<i32>().value(row), kind.item())
+}
+
+fn array_text(items: &ArrayRef, kind: PgType) -> Result<String> {
+    let item = |index| {
+        if items.is_null(index) {
+            return Ok("NULL".into());
+        }
+        let text = text(items, index, kind)?;
+        let is_special = |letter: char| letter.is_whitespace() || "{},\"\\".contains(letter);
+        Ok(
+            match text.is_empty() || text.contains(is_special) || text.eq_ignore_ascii_case("null")
+            {
+                true => format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\"")),
+                false => text,
+            },
+        )
+    };
+    Ok(format!(
+        "{{{}}}",
+        (0..items.len())
+            .map(item)
+            .collect::<Result<Vec<_>>>()?
+            .join(",")
+    ))
+}
+
+/// From ISO 8601, in which the year 0 is 1 BC.
+fn date_text(iso: &str, offset: &str) -> Result<String> {
+    let (year, rest) = iso.split_at(1 + iso[1..].find('-').context("a date has a month")?);
+    let rest = without_final_zeros(rest.trim_end_matches('Z')).replace('T', " ");
+    Ok(match year.parse::<i32>()? {
+        year @ 1.. => format!("{year:04}{rest}{offset}"),
+        year => format!("{:04}{rest}{offset} BC", 1 - year),
+    })
+}
+
+fn without_final_zeros(time: &str) -> &str {
+    match time.contains('.') {
+        true => time.trim_end_matches('0').trim_end_matches('.'),
+        false => time,
+    }
+}
+
+/// Its months, days and microseconds.
+fn interval_at(values: &ArrayRef, row: usize) -> (i32, i32, i64) {
+    if let Some(durations) = values.as_primitive_opt::<DurationMicrosecondType>() {
+        let micros = durations.value(row);
+        return (0, (micros / MICROS_PER_DAY) as i32, micros % MICROS_PER_DAY);
+    }
+    let interval = values.as_primitive::<IntervalMonthDayNanoType>().value(row);
+    (interval.months, interval.days, interval.nanoseconds / 1000)
+}
+
+fn interval_text((months, days, micros): (i32, i32, i64)) -> String {
+    let counts = [(months / 12, "year"), (months % 12, "mon"), (days, "day")];
+    let counts = counts.iter().filter(|(count, _)| *count != 0);
+    let mut parts = Vec::from_iter(
+        counts.map(|(count, unit)| format!("{count} {unit}{}", if *count == 1 { "" } else { "s" })),
+    );
+    if micros != 0 || parts.is_empty() {
+        let (sign, seconds) = (if micros < 0 { "-" } else { "" }, micros.abs() / 1_000_000);
+        let clock = format!(
+            "{sign}{:02}:{:02}:{:02}.{:06}",
+            seconds / 3600,
+            seconds / 60 % 60,
+            seconds % 60,
+            micros.abs() % 1_000_000
+        );
+        parts.push(without_final_zeros(&clock).into());
+    }
+    parts.join(" ")
+}

@@ -1,0 +1,16 @@
+//! A user's continuous queries in the cluster: their definitions, the statements that change them, and the workers.
+
+mod catalog;
+mod chain;
+mod failures;
+mod insert;
+mod journal;
+mod manage;
+mod runner;
+mod status;
+mod widening;
+mod worker;
+
+pub use catalog::Catalog;
+pub use failures::Failures;
+pub use worker::{WorkerArgs, serve};
