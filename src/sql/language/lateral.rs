@@ -8,8 +8,10 @@ use datafusion::logical_expr::planner::{
 };
 use datafusion::logical_expr::{Expr, LogicalPlanBuilder, ident};
 use datafusion::sql::sqlparser::ast::{
-    self, Join, JoinConstraint, JoinOperator, TableFactor, TableWithJoins, visit_expressions,
+    self, Join, JoinConstraint, JoinOperator, TableFactor, TableWithJoins,
 };
+
+use super::walk::visit_expressions;
 
 const ITEM: &str = "__item";
 const CROSS_JOIN: JoinOperator = JoinOperator::CrossJoin(JoinConstraint::None);

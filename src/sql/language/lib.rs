@@ -14,6 +14,7 @@ mod statement;
 mod table_function;
 mod time;
 mod values;
+mod walk;
 mod wildcards;
 
 use std::collections::BTreeSet;
@@ -41,6 +42,7 @@ pub use spelling::resolve;
 pub use statement::{Create, Emit, Input, Insert, Kind, Statement, is_complete, parse, parse_each};
 pub use time::{arguments_of, fill, text_of};
 pub use values::cells_of;
+pub use walk::{visit, visit_expressions_mut, visit_mut, visit_relations, visit_relations_mut};
 
 /// The rules by which a query is planned. A stored query keeps them, since its state, keys and schema depend on them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -7,7 +7,7 @@ use anyhow::{Context, Result, anyhow, ensure};
 use datafusion::common::DFSchema;
 use datafusion::logical_expr::ExprSchemable;
 use datafusion::sql::sqlparser::ast::{
-    self, Expr, Ident, ObjectName, SelectItem, TableFactor, VisitMut, VisitorMut,
+    self, Expr, Ident, ObjectName, SelectItem, TableFactor, VisitorMut,
 };
 use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::parser::Parser;
@@ -18,6 +18,7 @@ use klamm_sql_read::{Envelopes, Formats, Metadata, PAYLOAD, SCHEMA, Source};
 use super::declared::{declare, have_same_name};
 use super::exact::check_set_operations;
 use super::statement::tokenize;
+use super::walk::visit_mut;
 use super::{Dialect, debezium, lateral, table_function, time, wildcards};
 
 /// By the names that a query has for them.
@@ -129,7 +130,7 @@ impl Select {
     pub fn new(text: &str, mut statement: ast::Statement) -> Result<Select> {
         let (text, mut uses) = (text.to_owned(), Uses::default());
         uses.add_words(&text)?;
-        match statement.visit(&mut uses) {
+        match visit_mut(&mut statement, &mut uses) {
             ControlFlow::Break(error) => Err(error),
             ControlFlow::Continue(()) => Ok(Select {
                 text,

@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
-use datafusion::sql::sqlparser::ast::{self, Ident, VisitMut, VisitorMut};
+use datafusion::sql::sqlparser::ast::{self, Ident, VisitorMut};
 use klamm_sql_data::Field;
 use klamm_sql_read::Source;
 
+use super::walk::visit_mut;
 use super::{Select, Sources};
 
 /// The name that is meant: the same, or else the only one that differs in case.
@@ -28,7 +29,7 @@ impl Select {
             .flat_map(Source::columns)
             .for_each(|mut it| spelling.add(&mut it));
         let mut statement = (*self.statement).clone();
-        _ = statement.visit(&mut spelling);
+        _ = visit_mut(&mut statement, &mut spelling);
         statement
     }
 }

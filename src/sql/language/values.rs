@@ -4,8 +4,9 @@ use std::collections::HashMap;
 use std::ops::ControlFlow;
 
 use anyhow::{Result, ensure};
-use datafusion::sql::sqlparser::ast::{self, Expr, SetExpr, Value, visit_expressions_mut};
+use datafusion::sql::sqlparser::ast::{self, Expr, SetExpr, Value};
 
+use super::walk::visit_expressions_mut;
 use super::{Select, fill, text_of};
 
 /// With more, a decimal has no room for any integer beside it.

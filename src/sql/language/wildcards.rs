@@ -2,12 +2,11 @@
 
 use std::ops::ControlFlow;
 
-use datafusion::sql::sqlparser::ast::{
-    self, ExcludeSelectItem, Expr, Ident, SelectItem, Visit, Visitor,
-};
+use datafusion::sql::sqlparser::ast::{self, ExcludeSelectItem, Expr, Ident, SelectItem, Visitor};
 use klamm_sql_read::Metadata;
 
 use super::Select;
+use super::walk::visit;
 
 /// Lets `SELECT _key, *` have that column once.
 pub fn exclude_selected_metadata(items: &mut [SelectItem]) {
@@ -39,7 +38,7 @@ pub fn exclude_selected_metadata(items: &mut [SelectItem]) {
 impl Select {
     /// Whether a column of the result can only have come from a `*`.
     pub fn is_implicit(&self, column: &str) -> bool {
-        self.statement.visit(&mut Search(column)).is_continue()
+        visit(&*self.statement, &mut Search(column)).is_continue()
     }
 }
 

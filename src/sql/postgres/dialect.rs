@@ -6,9 +6,9 @@ use std::ops::ControlFlow;
 use anyhow::{Result, bail};
 use datafusion::sql::sqlparser::ast::{
     self, BinaryOperator, ExactNumberInfo, Expr, Ident, ObjectName, OrderByKind, SelectItem,
-    SetExpr, Value, VisitMut, visit_expressions_mut, visit_relations_mut,
+    SetExpr, Value, VisitMut,
 };
-use klamm_sql_language::{arguments_of, fill, text_of};
+use klamm_sql_language::{arguments_of, fill, text_of, visit_expressions_mut, visit_relations_mut};
 use klamm_sql_postgres_values::Scalar;
 
 use super::parameters::{array, literal, split_array};

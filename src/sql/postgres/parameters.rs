@@ -7,9 +7,9 @@ use anyhow::{Context, Result, bail, ensure};
 use bytes::Bytes;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::logical_expr::{self as logical, LogicalPlan};
-use datafusion::sql::sqlparser::ast::{self, Expr, Value, visit_expressions_mut};
+use datafusion::sql::sqlparser::ast::{self, Expr, Value};
 use klamm_sql_data::{DECIMAL_DIGITS_MAX, Field, TimeKind};
-use klamm_sql_language::{cells_of, fill};
+use klamm_sql_language::{cells_of, fill, visit_expressions_mut};
 use klamm_sql_postgres_values::{PgType, Scalar, read_array, read_as_text};
 
 use super::dialect::{rewrite_expressions, string};

@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
     self, BinaryOperator, DataType, Expr, FunctionArg, FunctionArgExpr, FunctionArguments,
-    SelectItem, TimezoneInfo, Visit, Visitor,
+    SelectItem, TimezoneInfo, Visitor,
 };
 use klamm_sql_data::TimeKind::{self, Instant, Local};
 use klamm_sql_data::{Field, Type};
@@ -13,6 +13,7 @@ use klamm_sql_functions::is_utc;
 use klamm_sql_read::Source;
 
 use crate::Sources;
+use crate::walk::visit;
 
 #[derive(Default)]
 pub struct Kinds {
@@ -40,7 +41,7 @@ impl Kinds {
             .values()
             .flat_map(Source::columns)
             .for_each(|mut it| kinds.add_field(&mut it));
-        _ = statement.visit(&mut kinds);
+        _ = visit(statement, &mut kinds);
         kinds
     }
 

@@ -3,9 +3,7 @@
 use std::ops::ControlFlow;
 
 use datafusion::common::{DataFusionError, Result, plan_err};
-use datafusion::sql::sqlparser::ast::{
-    self, CastKind, DataType, Expr, VisitMut, VisitorMut, visit_expressions_mut,
-};
+use datafusion::sql::sqlparser::ast::{self, CastKind, DataType, Expr, VisitorMut};
 use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::parser::Parser;
 use klamm_sql_data::TimeKind;
@@ -14,11 +12,11 @@ use klamm_sql_functions::Target;
 use super::kinds::{Kinds, arguments_of, kind_of_type, name_of, text_of};
 use super::patterns;
 use crate::Sources;
+use crate::walk::{visit_expressions_mut, visit_mut};
 
 pub fn rewrite(statement: &mut ast::Statement, sources: &Sources) -> Result<()> {
     let mut rewriter = Rewriter(Kinds::new(statement, sources, false));
-    statement
-        .visit(&mut rewriter)
+    visit_mut(statement, &mut rewriter)
         .break_value()
         .map_or(Ok(()), Err)
 }

@@ -7,7 +7,7 @@ use datafusion::sql::sqlparser::ast::{
     self, Expr, GroupByExpr, Ident, JoinOperator, SelectItem, SetExpr, SetOperator, TableFactor,
     VisitMut, VisitorMut,
 };
-use klamm_sql_language::fill;
+use klamm_sql_language::{fill, visit_mut};
 
 use super::name_of;
 use crate::dialect::{self, rewrite_expressions};
@@ -24,7 +24,7 @@ pub fn has_no_rows(table: &str) -> bool {
 }
 
 pub fn prune(syntax: &mut ast::Statement) {
-    _ = syntax.visit(&mut Pruner);
+    _ = visit_mut(syntax, &mut Pruner);
 }
 
 struct Pruner;

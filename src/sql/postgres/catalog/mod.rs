@@ -13,16 +13,14 @@ use datafusion::arrow::array::{AsArray, RecordBatch};
 use datafusion::arrow::datatypes::Int64Type;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::prelude::{DataFrame, SessionConfig, SessionContext};
-use datafusion::sql::sqlparser::ast::{
-    self, Ident, ObjectName, TableFactor, VisitMut, VisitorMut, visit_relations,
-};
+use datafusion::sql::sqlparser::ast::{self, Ident, ObjectName, TableFactor, VisitorMut};
 use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::parser::Parser;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use klamm_client::TopicMetadata;
 use klamm_model::Operation;
 use klamm_sql_data::{Row, TimeKind, Type, Value};
-use klamm_sql_language::plan_query;
+use klamm_sql_language::{plan_query, visit_mut, visit_relations};
 use klamm_sql_postgres_values::{PgType, modifier};
 use klamm_sql_read::{Metadata, Source};
 use klamm_sql_session::{Rows, Session, table_of};
@@ -114,7 +112,9 @@ impl CatalogQuery {
     pub fn new(mut syntax: ast::Statement, variables: &Variables) -> Result<CatalogQuery> {
         empty::prune(&mut syntax);
         let translate = |mut syntax: ast::Statement| {
-            syntax.visit(&mut Views).break_value().map_or(Ok(()), Err)?;
+            visit_mut(&mut syntax, &mut Views)
+                .break_value()
+                .map_or(Ok(()), Err)?;
             functions::translate(&mut syntax)?;
             dialect::translate(&mut syntax, variables).map(|()| Box::new(syntax))
         };

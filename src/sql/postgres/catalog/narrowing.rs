@@ -2,10 +2,8 @@
 
 use std::ops::ControlFlow;
 
-use datafusion::sql::sqlparser::ast::{
-    self, BinaryOperator, Expr, SetExpr, TableFactor, Visit, Visitor,
-};
-use klamm_sql_language::{Select, fill};
+use datafusion::sql::sqlparser::ast::{self, BinaryOperator, Expr, SetExpr, TableFactor, Visitor};
+use klamm_sql_language::{Select, fill, visit};
 
 use super::functions::asks_for_search_path;
 use super::name_of;
@@ -19,7 +17,7 @@ const NAMES: [&str; 4] = ["attrelid", "relname", "table_name", "table_schema"];
 /// A query for their OIDs, or `None` if it asks for no columns.
 pub fn topics_with_columns(syntax: &ast::Statement) -> Option<ast::Statement> {
     let mut uses = Uses::default();
-    _ = syntax.visit(&mut uses);
+    _ = visit(syntax, &mut uses);
     let condition = match &uses.conditions[..] {
         [] => return None,
         [Some(only)] => Some(on_topics(only)),
