@@ -10,6 +10,7 @@ use std::sync::Arc;
 use anyhow::{Result, bail, ensure};
 use datafusion::execution::memory_pool::FairSpillPool;
 use datafusion::execution::runtime_env::{RuntimeEnv, RuntimeEnvBuilder};
+use futures_util::future::LocalBoxFuture;
 use indicatif::ProgressBar;
 use klamm_inspect::units::memory_size;
 use klamm_sql_data::{Type, Value};
@@ -91,7 +92,17 @@ impl Session {
     }
 
     /// `progress` counts the offsets that a query reads.
-    pub async fn run(&self, statement: &Statement, progress: &ProgressBar) -> Result<Answer> {
+    ///
+    /// The future is boxed so that it is compiled here, and not in each crate that awaits it.
+    pub fn run<'a>(
+        &'a self,
+        statement: &'a Statement,
+        progress: &'a ProgressBar,
+    ) -> LocalBoxFuture<'a, Result<Answer>> {
+        Box::pin(self.carry_out(statement, progress))
+    }
+
+    async fn carry_out(&self, statement: &Statement, progress: &ProgressBar) -> Result<Answer> {
         let catalog = Catalog::open(&self.cluster);
         let done = |what: &str, name: &str| Answer::Done(vec![format!("{what} query {name}")]);
         Ok(match statement {
