@@ -5,7 +5,7 @@ use klamm::model::Timestamp;
 use klamm_record::Header;
 use serde_json::json;
 
-use crate::server::{numbers, record, Server};
+use crate::server::{Server, numbers, record};
 
 #[test]
 #[ignore = "needs `cargo build -p klamm-sql`"]
@@ -22,9 +22,13 @@ fn each_record_counts_once_whichever_way_its_batch_takes() {
         );
     }
     server.run(
-"CREATE STREAM pairs WITH (dead_letters = 'dead') AS SELECT a.n FROM a AS a (n BIGINT) JOIN b AS b (n BIGINT) ON a.n = b.n;
-         CREATE STREAM few WITH (dead_letters = 'dead') AS SELECT n FROM a AS a (n BIGINT) WHERE n % 1000 = 7;
-         CREATE TABLE totals WITH (dead_letters = 'dead') AS SELECT count(*) AS c, sum(n) AS s FROM a AS a (n BIGINT)");
+        "CREATE STREAM pairs WITH (dead_letters = 'dead') AS SELECT a.n FROM a AS a (n BIGINT) \
+         JOIN b AS b (n BIGINT) ON a.n = b.n;
+         CREATE STREAM few WITH (dead_letters = 'dead') AS SELECT n FROM a AS a (n BIGINT) WHERE n \
+         % 1000 = 7;
+         CREATE TABLE totals WITH (dead_letters = 'dead') AS SELECT count(*) AS c, sum(n) AS s \
+         FROM a AS a (n BIGINT)",
+    );
     let _worker = server.worker("state");
     for (name, dead_letters) in [("pairs", 2), ("few", 1), ("totals", 1)] {
         server.await_status(json!({"name": name, "lag": 0, "dead_letters": dead_letters}));

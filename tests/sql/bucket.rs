@@ -2,7 +2,7 @@
 
 use klamm_harness::eventually;
 
-use crate::server::{numbers, Server};
+use crate::server::{Server, numbers};
 use crate::user::stop;
 
 #[test]

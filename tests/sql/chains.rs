@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::server::{numbers, record, Server};
+use crate::server::{Server, numbers, record};
 
 const HOUR: i64 = 3_600_000;
 const COUNTS: &str =
@@ -50,7 +50,8 @@ fn a_stream_is_not_idle_while_its_query_is_behind() {
     send_hours(&server, 1);
     server.run(&format!(
         "CREATE STREAM chained WITH (grace = '0s', idle_timeout = '1 second') AS {COUNTS};
-         CREATE STREAM clock WITH (grace = '0s', idle_timeout = '3 seconds') AS SELECT count(*) AS c FROM t GROUP BY tumble(n, '1s')"
+         CREATE STREAM clock WITH (grace = '0s', idle_timeout = '3 seconds') AS SELECT count(*) AS \
+         c FROM t GROUP BY tumble(n, '1s')"
     ));
     // Its last window closes well after the other query's timeout.
     server.await_rows("SELECT c FROM clock", &["2"; 3]);
@@ -65,14 +66,17 @@ fn a_stream_is_not_idle_while_its_paused_query_holds_rows_back() {
     // The later rows release the first, and then wait.
     server.fill("t", &numbers([0, 10_000, 10_001]));
     server.run(
-        "CREATE STREAM slim WITH (grace = '1s') AS SELECT n % 10 AS n FROM t QUALIFY row_number() OVER (PARTITION BY n ORDER BY n::TIMESTAMP) = 1",
+        "CREATE STREAM slim WITH (grace = '1s') AS SELECT n % 10 AS n FROM t QUALIFY row_number() \
+         OVER (PARTITION BY n ORDER BY n::TIMESTAMP) = 1",
     );
     let _worker = server.worker("state");
     server.await_rows("SELECT count(*) > 0 FROM slim", &["true"]);
     server.run(
         "PAUSE QUERY slim; ALTER QUERY slim SET (idle_timeout = '1s');
-         CREATE STREAM chained WITH (grace = '0s', idle_timeout = '1s') AS SELECT count(*) AS c FROM slim GROUP BY tumble(n, '1s');
-         CREATE STREAM clock WITH (grace = '0s', idle_timeout = '6s') AS SELECT count(*) AS c FROM t GROUP BY tumble(n, '1s')",
+         CREATE STREAM chained WITH (grace = '0s', idle_timeout = '1s') AS SELECT count(*) AS c \
+         FROM slim GROUP BY tumble(n, '1s');
+         CREATE STREAM clock WITH (grace = '0s', idle_timeout = '6s') AS SELECT count(*) AS c FROM \
+         t GROUP BY tumble(n, '1s')",
     );
     server.await_rows("SELECT sum(c) FROM clock", &["3"]);
     server.run("RESUME QUERY slim");

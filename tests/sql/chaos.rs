@@ -10,10 +10,10 @@ use std::time::{Duration, Instant};
 use klamm::client::Client;
 use klamm_harness::process::Process;
 use klamm_harness::rng::Rng;
-use klamm_harness::{env_number, Cluster, NODES};
+use klamm_harness::{Cluster, NODES, env_number};
 
-use crate::server::{await_ready, numbers, record, runtime, write, SETTINGS};
-use crate::user::{retry, User};
+use crate::server::{SETTINGS, await_ready, numbers, record, runtime, write};
+use crate::user::{User, retry};
 use Fault::*;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -23,18 +23,25 @@ const NUMBERS_PER_WRITE: i64 = 10;
 const PAUSE_PER_WRITE: u32 = 4;
 /// Each number is joined with its half, so all state stays in use. A block spans several writes.
 const QUERIES: &str = "
-    CREATE STREAM pairs AS SELECT a.n, b.n AS half FROM t AS a (n BIGINT) JOIN t AS b (n BIGINT) ON a.n / 2 = b.n;
+    CREATE STREAM pairs AS SELECT a.n, b.n AS half FROM t AS a (n BIGINT) JOIN t AS b (n BIGINT) \
+                       ON a.n / 2 = b.n;
     CREATE TABLE blocks AS SELECT a.n / 25 AS block, count(*) AS c, sum(a.n) AS s
     FROM t AS a (n BIGINT) JOIN t AS b (n BIGINT) ON a.n / 2 = b.n GROUP BY block;
-    CREATE TABLE totals WITH (key = n, format = json) AS SELECT a.n, sum(b.n) OVER (ORDER BY a.n) AS s
-    FROM t AS a (n BIGINT) ASOF JOIN (SELECT n FROM t WHERE n % 7 = 0) b MATCH_CONDITION (a.n >= b.n);
+    CREATE TABLE totals WITH (key = n, format = json) AS SELECT a.n, sum(b.n) OVER (ORDER BY a.n) \
+                       AS s
+    FROM t AS a (n BIGINT) ASOF JOIN (SELECT n FROM t WHERE n % 7 = 0) b MATCH_CONDITION (a.n >= \
+                       b.n);
     CREATE TABLE peaks AS SELECT n, s
-    FROM (SELECT hop(n, '10 milliseconds', '5 milliseconds') AS w, min(n) AS n, sum(n) AS s FROM t AS t (n BIGINT) GROUP BY w)
+    FROM (SELECT hop(n, '10 milliseconds', '5 milliseconds') AS w, min(n) AS n, sum(n) AS s FROM t \
+                       AS t (n BIGINT) GROUP BY w)
     QUALIFY row_number() OVER (PARTITION BY n / 25 ORDER BY s DESC) <= 2;
-    CREATE STREAM slim WITH (format = protobuf) AS SELECT n FROM t AS t (n BIGINT) WHERE n % 25 < 20;
-    CREATE TABLE sums AS SELECT n / 25 AS block, count(*) AS c, sum(n) AS s FROM t AS t (n BIGINT) GROUP BY block;
+    CREATE STREAM slim WITH (format = protobuf) AS SELECT n FROM t AS t (n BIGINT) WHERE n % 25 < \
+                       20;
+    CREATE TABLE sums AS SELECT n / 25 AS block, count(*) AS c, sum(n) AS s FROM t AS t (n BIGINT) \
+                       GROUP BY block;
     CREATE STREAM matched AS SELECT t.n FROM t AS t (n BIGINT) JOIN slim ON t.n = slim.n;
-    CREATE STREAM bursts WITH (grace = '0s') AS SELECT min(n) AS n, count(*) AS c FROM slim GROUP BY session(n, '2 milliseconds')";
+    CREATE STREAM bursts WITH (grace = '0s') AS SELECT min(n) AS n, count(*) AS c FROM slim GROUP \
+                       BY session(n, '2 milliseconds')";
 const BLOCK: i64 = 25;
 
 #[derive(Clone, Copy, Debug)]
@@ -160,10 +167,14 @@ impl Run {
         let blocks = self.sent.load(Ordering::Relaxed) / BLOCK + 1;
         let end = blocks * BLOCK;
         self.await_result(
-            &format!("SELECT n, s FROM peaks WHERE n < {end} AND n % {BLOCK} >= 15 AND s = 10 * n + 45 ORDER BY n"),
+            &format!(
+                "SELECT n, s FROM peaks WHERE n < {end} AND n % {BLOCK} >= 15 AND s = 10 * n + 45 \
+                 ORDER BY n"
+            ),
             (0..end)
                 .filter(|n| [15, 20].contains(&(n % BLOCK)))
-                .map(|n| format!("{n},{}", 10 * n + 45)).collect(),
+                .map(|n| format!("{n},{}", 10 * n + 45))
+                .collect(),
         );
         self.await_result(
             &format!("SELECT n, half FROM pairs WHERE n < {end} ORDER BY n"),
@@ -173,8 +184,13 @@ impl Run {
         let sum = |block: i64| (block * BLOCK..(block + 1) * BLOCK).sum::<i64>();
         for table in ["blocks", "sums"] {
             self.await_result(
-                &format!("SELECT c, s FROM records({table}) WHERE block < {blocks} AND c >= {BLOCK} ORDER BY block"),
-                (0..blocks).map(|it| format!("{BLOCK},{}", sum(it))).collect(),
+                &format!(
+                    "SELECT c, s FROM records({table}) WHERE block < {blocks} AND c >= {BLOCK} \
+                     ORDER BY block"
+                ),
+                (0..blocks)
+                    .map(|it| format!("{BLOCK},{}", sum(it)))
+                    .collect(),
             );
         }
         self.await_result(
@@ -190,7 +206,10 @@ impl Run {
         );
         // Until its row's predecessors have arrived, a total is too small.
         self.await_result(
-            &format!("SELECT n FROM (SELECT *, sum(n - n % 7) OVER (ORDER BY n) AS expected FROM totals) WHERE n < {end} AND s = expected ORDER BY n"),
+            &format!(
+                "SELECT n FROM (SELECT *, sum(n - n % 7) OVER (ORDER BY n) AS expected FROM \
+                 totals) WHERE n < {end} AND s = expected ORDER BY n"
+            ),
             (0..end).map(|n| n.to_string()).collect(),
         );
     }

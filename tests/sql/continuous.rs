@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::server::{numbers, Server};
+use crate::server::{Server, numbers};
 use crate::user::{assert_mentions, retry, stop};
 
 #[test]
@@ -76,7 +76,8 @@ fn results_are_ordinary_topics_that_other_queries_read() {
     server.create("t", 1);
     server.run(
         "CREATE STREAM doubled AS SELECT 2 * n AS n FROM t AS t (n BIGINT) WHERE n > 0;
-         CREATE TABLE singles WITH (partitions = 2) AS SELECT n, count(*) AS c FROM doubled GROUP BY n HAVING count(*) = 1;
+         CREATE TABLE singles WITH (partitions = 2) AS SELECT n, count(*) AS c FROM doubled GROUP \
+         BY n HAVING count(*) = 1;
          CREATE TABLE largest AS SELECT max(n) AS n FROM singles",
     );
     let _worker = server.worker("state");
@@ -110,7 +111,10 @@ fn workers_rebuild_lost_state_and_take_over() {
     let server = Server::start();
     server.create("t", 2);
     server.send("t", &numbers(0..10));
-    server.run("CREATE TABLE counts AS SELECT n % 2 AS k, count(*) AS c, count(DISTINCT n) AS d FROM t GROUP BY k");
+    server.run(
+        "CREATE TABLE counts AS SELECT n % 2 AS k, count(*) AS c, count(DISTINCT n) AS d FROM t \
+         GROUP BY k",
+    );
     let query = "SELECT c, d FROM counts";
     let first = server.worker("first");
     server.await_rows(query, &["5,5"; 2]);

@@ -1,6 +1,6 @@
 //! Queries give the same results before and after a compatible change of the schema.
 
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 use crate::formats::avro;
 use crate::server::Server;

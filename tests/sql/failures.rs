@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::server::{await_ready, numbers, Server};
+use crate::server::{Server, await_ready, numbers};
 use crate::user::assert_mentions;
 
 #[test]

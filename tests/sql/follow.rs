@@ -3,8 +3,8 @@
 use std::io::{BufRead, BufReader};
 use std::process::Stdio;
 
-use crate::server::{numbers, record, Server};
-use crate::user::{klamm_sql, PATIENCE};
+use crate::server::{Server, numbers, record};
+use crate::user::{PATIENCE, klamm_sql};
 
 #[test]
 #[ignore = "needs `cargo build -p klamm-sql`"]

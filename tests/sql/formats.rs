@@ -2,9 +2,9 @@
 
 use klamm::client::ProducerRecord;
 use klamm::record::Header;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
-use crate::server::{numbers, record, Server};
+use crate::server::{Server, numbers, record};
 use crate::user::assert_mentions;
 
 pub fn avro(fields: Value) -> String {
@@ -36,11 +36,15 @@ fn avro_keeps_its_types_in_queries_and_in_their_topics() {
     server.send_encoded("orders", "a.avsc", &schema, &order);
     server.run("CREATE STREAM copied AS SELECT * FROM orders");
     let _worker = server.worker("state");
+    let expected = "246913578024691357.82,2024-03-01,true,123e4567-e89b-12d3-a456-426614174000,L,8,b,Zoë,true,5";
     for topic in ["orders", "copied"] {
         server.await_rows(
-            &format!("SELECT price + price, due + INTERVAL '1 day', paid = TIMESTAMP '2024-01-31 12:30:00.123', id, size,
-                    items[2], tags['a'], buyer.name, note IS NULL, either FROM {topic}"),
-            &["246913578024691357.82,2024-03-01,true,123e4567-e89b-12d3-a456-426614174000,L,8,b,Zoë,true,5"],
+            &format!(
+                "SELECT price + price, due + INTERVAL '1 day', paid = TIMESTAMP '2024-01-31 \
+                 12:30:00.123', id, size,
+                    items[2], tags['a'], buyer.name, note IS NULL, either FROM {topic}"
+            ),
+            &[expected],
         );
     }
     // Skips a field of each type.
@@ -141,8 +145,9 @@ fn json_has_the_fields_of_all_sampled_records() {
             r#"{"took": 2.5, "mixed": "seven", "userId": null, "tags": ["a", "b"]}"#,
         ],
     );
+    let select = r#"SELECT USERID, took + 0.25, mixed, page.path, tags[2], _key, "value._key" FROM "page-views" ORDER BY _offset"#;
     assert_eq!(
-        server.rows(r#"SELECT USERID, took + 0.25, mixed, page.path, tags[2], _key, "value._key" FROM "page-views" ORDER BY _offset"#),
+        server.rows(select),
         ["1,1.25,7,/ä,,k,own", ",2.75,seven,,b,,"]
     );
     assert_mentions(

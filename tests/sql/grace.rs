@@ -5,7 +5,7 @@
 use klamm::model::Timestamp;
 use serde_json::json;
 
-use crate::server::{numbers, record, Server};
+use crate::server::{Server, numbers, record};
 
 const MINUTE: i64 = 60_000;
 const YEAR_2200: i64 = 7_258_118_400_000;
@@ -77,7 +77,8 @@ fn the_join_of_the_manual_finds_unpaid_orders() {
     server.run(
         "CREATE STREAM unpaid WITH (grace = '1 minute') AS
          SELECT o.id FROM orders o LEFT JOIN payments p
-         ON p.order_id = o.id AND p._timestamp BETWEEN o._timestamp AND o._timestamp + INTERVAL '1 hour'
+         ON p.order_id = o.id AND p._timestamp BETWEEN o._timestamp AND o._timestamp + INTERVAL '1 \
+         hour'
          WHERE p.order_id IS NULL",
     );
     let _worker = server.worker("state");

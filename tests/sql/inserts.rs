@@ -9,10 +9,16 @@ use crate::server::Server;
 fn values_become_records_in_the_topics_format() {
     let server = Server::start();
     server.create("plain", 1);
-    server.run("INSERT INTO plain (_key, n, city) VALUES ('a', 1, 'Os''lo'), ('b', 2, NULL); INSERT INTO plain (_key, _value) VALUES ('b', NULL)");
+    server.run(
+        "INSERT INTO plain (_key, n, city) VALUES ('a', 1, 'Os''lo'), ('b', 2, NULL); INSERT INTO \
+         plain (_key, _value) VALUES ('b', NULL)",
+    );
     assert_eq!(server.rows("SELECT * FROM latest(plain)"), ["1,Os'lo"]);
 
-    server.run("INSERT INTO plain (n, t) VALUES ('30', now()); INSERT INTO plain (n, t) VALUES (100, '2000-01-02 10:00')");
+    server.run(
+        "INSERT INTO plain (n, t) VALUES ('30', now()); INSERT INTO plain (n, t) VALUES (100, \
+         '2000-01-02 10:00')",
+    );
     assert_eq!(
         server.rows("SELECT max(n), min(t) FROM plain"),
         ["100,2000-01-02T10:00:00Z"]
@@ -24,7 +30,8 @@ fn values_become_records_in_the_topics_format() {
     server
         .sql(&["INSERT INTO plain (code) VALUES ('007'), (1)"])
         .assert_refused(&["both text and numbers"]);
-    let exact = "INSERT INTO plain (x) VALUES (-123456789012345678.91), (1); SELECT min(_value ->> 'x') FROM plain";
+    let exact = "INSERT INTO plain (x) VALUES (-123456789012345678.91), (1); SELECT min(_value \
+                 ->> 'x') FROM plain";
     assert!(server.run(exact).contains("-123456789012345678.91"));
 
     server.create("typed", 1);
@@ -45,7 +52,8 @@ fn several_queries_write_one_stream_and_tables_read_it_in_each_format() {
     server.run(
         "CREATE STREAM sales WITH (format = json, key = city) AS SELECT * FROM web; PAUSE sales;
          INSERT INTO sales SELECT * FROM shop;
-         CREATE TABLE by_city WITH (format = protobuf, key = city) AS SELECT city, sum(n) AS n FROM sales GROUP BY city;
+         CREATE TABLE by_city WITH (format = protobuf, key = city) AS SELECT city, sum(n) AS n \
+         FROM sales GROUP BY city;
          CREATE TABLE by_sum WITH (format = json, key = n) AS SELECT * FROM by_city",
     );
     for (statement, reason) in [
@@ -78,10 +86,12 @@ fn several_queries_write_one_stream_and_tables_read_it_in_each_format() {
         server.objects(bytes),
         [json!({"_value": r#"{"city":"Oslo","n":3}"#})]
     );
-    assert!(server
-        .sql(&["DROP QUERY by_city"])
-        .stderr()
-        .contains("by_sum reads its result"));
+    assert!(
+        server
+            .sql(&["DROP QUERY by_city"])
+            .stderr()
+            .contains("by_sum reads its result")
+    );
 
     server.send("web", &[r#"{"city":"Bonn","n":1.5,"gift":true}"#]);
     server.await_rows(

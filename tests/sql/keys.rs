@@ -52,7 +52,9 @@ fn kafkas_serdes_and_message_pack_are_filtered_and_joined() {
         ProducerRecord::to("users").value(b"\x82\xa2id\xcc\xc8\xa4name\xa3Ana"),
     ]);
     let counts = "records(counts, key => 'long', value => 'LONG') c";
-    let join = format!("SELECT name, c._value + 1 AS n FROM {counts} JOIN records(users, value => 'messagepack') u ON c._key = u.id");
+    let join = format!(
+        "SELECT name, c._value + 1 AS n FROM {counts} JOIN records(users, value => 'messagepack') u ON c._key = u.id"
+    );
     assert_eq!(server.rows(&join), ["Ana,8"]);
     server.run(&format!("CREATE STREAM joined AS {join}; CREATE STREAM large AS SELECT _key, _value AS n FROM {counts} WHERE _key > 99"));
     let _worker = server.worker("state");

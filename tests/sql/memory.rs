@@ -1,6 +1,6 @@
 //! Queries that need more than `--memory`.
 
-use crate::server::{numbers, Server};
+use crate::server::{Server, numbers};
 
 /// 100,000 different texts, which have 100 MB.
 const TEXTS: &str = "(SELECT concat(n * 7919 % 100000, repeat('x', 1000)) AS text FROM t)";

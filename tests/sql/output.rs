@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::server::{numbers, Server};
+use crate::server::{Server, numbers};
 use crate::user::assert_mentions;
 
 #[test]

@@ -1,6 +1,6 @@
 //! Values mean the same in PostgreSQL, in each converter's records, in queries, and in a sink's table.
 
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 use crate::postgresql::PostgreSql;
 use crate::server::Server;
@@ -69,10 +69,20 @@ fn each_type_passes_each_converter_a_query_and_the_sink() {
     let selects = writers().map(|(name, settings)| {
         start_source(&server, &database, name, settings);
         server.await_rows(&format!("SELECT count(*) FROM {name}.public.t"), &["1"]);
-let filter = "--filter=value.after.price<-19.9 and value.after.exact=12345678901234567890.125 and value.after.day=1969-12-31 \
-            and value.after.clock=23:59:59.5 and value.after.local=2026-07-01 02:00:00.25 and value.after.prices>499";
-let found = server.klamm(&["consume", &format!("{name}.public.t"), "--interpret", filter], "");
-assert_eq!(found.objects().len(), 1, "{name}: {}", found.stderr());
+        let filter = "--filter=value.after.price<-19.9 and \
+                      value.after.exact=12345678901234567890.125 and value.after.day=1969-12-31 \
+                      and value.after.clock=23:59:59.5 and value.after.local=2026-07-01 \
+                      02:00:00.25 and value.after.prices>499";
+        let found = server.klamm(
+            &[
+                "consume",
+                &format!("{name}.public.t"),
+                "--interpret",
+                filter,
+            ],
+            "",
+        );
+        assert_eq!(found.objects().len(), 1, "{name}: {}", found.stderr());
         format!("SELECT {fields}, array_max(after.prices) AS highest FROM {name}.public.t")
     });
     for select in &selects {
@@ -124,7 +134,8 @@ assert_eq!(found.objects().len(), 1, "{name}: {}", found.stderr());
 #[test]
 #[ignore = "needs PostgreSQL"]
 fn the_expected_times_are_those_of_postgresql() {
-    let row = "SELECT timestamptz '2026-07-01T02:00:00.75Z' z, timestamp '2026-07-01 02:00:00.75' l, date '2026-01-31' d, text '2026-07-01T01:00:00+02:00' s";
+    let row = "SELECT timestamptz '2026-07-01T02:00:00.75Z' z, timestamp '2026-07-01 02:00:00.75' \
+               l, date '2026-01-31' d, text '2026-07-01T01:00:00+02:00' s";
     let cases = include_str!("../../src/sql/continuous/planner/tests/time.txt")
         .lines()
         .filter_map(|it| it.split_once(" → "));

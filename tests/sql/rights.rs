@@ -3,8 +3,8 @@
 use klamm_harness::security::Certificates;
 use serde_json::json;
 
-use crate::server::{numbers, Server};
-use crate::user::{assert_mentions, User};
+use crate::server::{Server, numbers};
+use crate::user::{User, assert_mentions};
 
 /// Whoever doesn't log in may do anything.
 pub fn secured(certificates: &Certificates) -> Server {

@@ -3,7 +3,7 @@
 use klamm::client::ProducerConfig;
 use klamm::model::{Offset, Timestamp};
 
-use crate::server::{numbers, record, Server};
+use crate::server::{Server, numbers, record};
 use crate::user::assert_mentions;
 
 #[test]

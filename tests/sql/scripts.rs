@@ -6,7 +6,7 @@ use std::process::Command;
 use klamm_harness::binary;
 
 use crate::server::Server;
-use crate::user::{klamm_sql, Ended};
+use crate::user::{Ended, klamm_sql};
 
 pub fn file(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(path)

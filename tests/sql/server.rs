@@ -3,7 +3,7 @@
 use std::ops::Deref;
 
 use klamm::client::{Client, NewTopic, ProducerConfig, ProducerRecord};
-use klamm_harness::{eventually, http, Node};
+use klamm_harness::{Node, eventually, http};
 use serde_json::Value;
 use tokio::runtime::{Builder, Runtime};
 

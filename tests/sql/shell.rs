@@ -6,8 +6,8 @@ use std::process::{Child, Stdio};
 
 use tempfile::NamedTempFile;
 
-use crate::server::{numbers, Server};
-use crate::user::{retry, User};
+use crate::server::{Server, numbers};
+use crate::user::{User, retry};
 
 /// The line editor turns bracketed paste on when it begins to read keys.
 const READY: &str = "\x1b[?2004h";

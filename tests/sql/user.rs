@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use std::{env, fs, thread};
 
 use klamm_harness::process::Process;
-use klamm_harness::{binary, WAIT_MAX};
+use klamm_harness::{WAIT_MAX, binary};
 use rustix::process::Signal;
 use serde_json::Value;
 use tempfile::TempDir;

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::server::{numbers, Server};
+use crate::server::{Server, numbers};
 use crate::user::assert_mentions;
 
 #[test]
@@ -11,7 +11,8 @@ fn state_continues_when_integers_are_followed_by_a_fraction() {
     let server = Server::start();
     server.fill("t", &[r#"a|{"n":10}"#, r#"b|{"n":20}"#]);
     server.run(
-        "CREATE TABLE total WITH (dead_letters = 'dead') AS SELECT sum(n) AS s, max(n) AS m, count(DISTINCT n) AS d FROM latest(t);
+        "CREATE TABLE total WITH (dead_letters = 'dead') AS SELECT sum(n) AS s, max(n) AS m, \
+         count(DISTINCT n) AS d FROM latest(t);
          CREATE TABLE top AS SELECT * FROM t ORDER BY n DESC LIMIT 2",
     );
     let _worker = server.worker("state");
@@ -45,7 +46,10 @@ fn a_new_field_and_a_fraction_pass_through_a_chain() {
 fn a_fraction_is_malformed_where_earlier_results_depend_on_integers() {
     let server = Server::start();
     server.fill("t", &numbers([5]));
-    server.run("CREATE TABLE halves AS SELECT sum(n / 2) AS s FROM t; CREATE TABLE keyed AS SELECT DISTINCT n FROM t; CREATE STREAM texts AS SELECT [n]::TEXT AS s FROM t");
+    server.run(
+        "CREATE TABLE halves AS SELECT sum(n / 2) AS s FROM t; CREATE TABLE keyed AS SELECT \
+         DISTINCT n FROM t; CREATE STREAM texts AS SELECT [n]::TEXT AS s FROM t",
+    );
     server.send("t", &[r#"{"n":12.5}"#]);
     let _worker = server.worker("state");
     for name in ["halves", "keyed", "texts"] {

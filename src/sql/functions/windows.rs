@@ -88,10 +88,12 @@ fn size_and_step<'a>(
         Some(&[size]) => Ok((size, size)),
         Some(&[size, step]) if (1..=OVERLAP_MAX).contains(&(size / step)) => Ok((size, step)),
         Some(_) => plan_err!(
-            "hop takes the window's size and then its step, and the size must be 1 to {OVERLAP_MAX} steps"
+            "hop takes the window's size and then its step, and the size must be 1 to \
+             {OVERLAP_MAX} steps"
         ),
         None => plan_err!(
-            "a window needs a constant, positive interval without months; for those, use date_trunc"
+            "a window needs a constant, positive interval without months; for those, use \
+             date_trunc"
         ),
     }
 }
@@ -158,7 +160,10 @@ impl ScalarUDFImpl for Windows {
         let is_number = call.args[0].data_type() == MILLISECONDS;
         let last_starts: TimestampMicrosecondArray =
             times.try_unary(|time| match time.checked_sub(size) {
-                _ if is_number && time >= MICROS_MAX => plan_err!("as milliseconds, a window's time is after the year 9999; for microseconds, use to_timestamp_micros"),
+                _ if is_number && time >= MICROS_MAX => plan_err!(
+                    "as milliseconds, a window's time is after the year 9999; for microseconds, \
+                     use to_timestamp_micros"
+                ),
                 Some(_) => Ok(time - time.rem_euclid(step)),
                 None => Err(plan_datafusion_err!("a window's time is out of range")),
             })?;

@@ -106,9 +106,14 @@ impl Select {
     /// Only the syntax tree, for a caller that changes it before [`Select::new`].
     pub fn parse_syntax(text: &str) -> Result<ast::Statement> {
         let mut parser = parser(text)?;
-        let statement = parser.parse_statement().map_err(|error| match text.to_uppercase().contains("SYSTEM_TIME") {
-            true => anyhow!("instead of FOR SYSTEM_TIME, write a ASOF JOIN b MATCH_CONDITION (a.time >= b.time) ON a.id = b.id"),
-            false => error.into(),
+        let statement = parser.parse_statement().map_err(|error| {
+            match text.to_uppercase().contains("SYSTEM_TIME") {
+                true => anyhow!(
+                    "instead of FOR SYSTEM_TIME, write a ASOF JOIN b MATCH_CONDITION (a.time >= \
+                     b.time) ON a.id = b.id"
+                ),
+                false => error.into(),
+            }
         })?;
         ensure!(
             parser.peek_token() != Token::Minus,
@@ -120,8 +125,8 @@ impl Select {
                 statement,
                 ast::Statement::Query(_) | ast::Statement::Explain { .. }
             ),
-            "the statements are SELECT, INSERT INTO, EXPLAIN, DESCRIBE, SHOW TABLES, and for continuous queries CREATE, SHOW QUERIES, \
-             SHOW CREATE, PAUSE, RESUME, ALTER and DROP"
+            "the statements are SELECT, INSERT INTO, EXPLAIN, DESCRIBE, SHOW TABLES, and for \
+             continuous queries CREATE, SHOW QUERIES, SHOW CREATE, PAUSE, RESUME, ALTER and DROP"
         );
         Ok(statement)
     }

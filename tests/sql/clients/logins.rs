@@ -6,7 +6,7 @@ use klamm_harness::security::Certificates;
 
 use super::Listener;
 use crate::rights::{create_user, secured};
-use crate::user::{assert_mentions, User};
+use crate::user::{User, assert_mentions};
 
 fn password_of(user: &User) -> String {
     let profile = fs::read_to_string(user.home.path().join("profile/profile.toml")).unwrap();

@@ -9,7 +9,7 @@ use klamm_harness::process::Process;
 
 use crate::scripts::file;
 use crate::server::Server;
-use crate::user::{assert_mentions, retry, Ended, User};
+use crate::user::{Ended, User, assert_mentions, retry};
 
 /// A worker that listens for them.
 struct Listener {
@@ -66,10 +66,9 @@ impl Listener {
 fn shop() -> (Server, Listener) {
     let server = Server::start();
     server.create("page-views", 1);
-    server.fill("orders", &[
-        r#"{"id":9,"city":"Oslo","price":7.5,"placed":"2026-01-31T12:00:00Z","tags":["a"],"buyer":{"name":"Ann"}}"#,
-        r#"{"id":10,"city":"Bonn","price":12,"placed":"2026-01-31T13:00:00Z","tags":[],"buyer":null}"#,
-    ]);
+    let oslo = r#"{"id":9,"city":"Oslo","price":7.5,"placed":"2026-01-31T12:00:00Z","tags":["a"],"buyer":{"name":"Ann"}}"#;
+    let bonn = r#"{"id":10,"city":"Bonn","price":12,"placed":"2026-01-31T13:00:00Z","tags":[],"buyer":null}"#;
+    server.fill("orders", &[oslo, bonn]);
     let listener = Listener::start(&server, &[]);
     (server, listener)
 }
@@ -122,7 +121,13 @@ fn topics_look_like_postgresql_tables_to_psql_and_dashboards() {
 
     // Queries of the kinds that Grafana sends: for its editor, and for a time series.
     assert_eq!(db.psql("-- ping"), "");
-    assert_eq!(db.psql("SELECT current_setting('server_version_num')::int / 100; SELECT extversion FROM pg_extension"), "1400");
+    assert_eq!(
+        db.psql(
+            "SELECT current_setting('server_version_num')::int / 100; SELECT extversion FROM \
+             pg_extension"
+        ),
+        "1400"
+    );
     let columns = r#"SELECT quote_ident(table_name), column_name, data_type FROM information_schema.columns
         WHERE table_name = (parse_ident('public."page-views"'))[2]
         AND table_schema IN (SELECT path[1] FROM string_to_array(current_setting('search_path'), ',') path)"#;

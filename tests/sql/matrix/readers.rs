@@ -1,9 +1,9 @@
 //! The command line, the console and SQL.
 
 use klamm_harness::http::request_with;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
-use super::{Found, Topic, ROW};
+use super::{Found, ROW, Topic};
 use crate::server::Server;
 
 pub fn consume(server: &Server, topic: &str) -> Vec<Value> {

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use klamm_harness::node::free_address;
 use klamm_harness::Connect;
-use serde_json::{json, Value};
+use klamm_harness::node::free_address;
+use serde_json::{Value, json};
 
-use super::{Found, Topic, ROW};
+use super::{Found, ROW, Topic};
 use crate::minio::Minio;
 use crate::postgresql::PostgreSql;
 use crate::server::Server;

@@ -6,9 +6,9 @@ use std::process::Command;
 use klamm::client::ProducerRecord;
 use klamm::serdes::PlainFormat;
 use klamm_harness::Connect;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
-use super::{Topic, ROW};
+use super::{ROW, Topic};
 use crate::formats::avro;
 use crate::postgres::start_source;
 use crate::postgresql::PostgreSql;
@@ -65,10 +65,9 @@ fn avro_versions() -> [(String, Value); 2] {
     [(first, old), (avro(json!(fields)), new)]
 }
 
-fn protobuf_versions() -> [(String, Value); 2] {
-    [("int32", "cost", ""), ("int64", "price", "string note = 9;")].map(|(id, price, added)| {
-        let schema = format!(
-            r#"syntax = "proto3";
+fn protobuf_schema(id: &str, price: &str, added: &str) -> String {
+    format!(
+        r#"syntax = "proto3";
             import "confluent/meta.proto"; import "confluent/type/decimal.proto";
             import "google/protobuf/timestamp.proto"; import "google/type/date.proto";
             message Row {{
@@ -76,8 +75,19 @@ fn protobuf_versions() -> [(String, Value); 2] {
               confluent.type.Decimal {price} = 5 [(confluent.field_meta) = {{ params: [{{ key: "scale", value: "2" }}] }}];
               double ratio = 6; bool is_paid = 7; string name = 8; {added}
             }}"#
-        );
-        (schema, row(price, json!({"value": "+DE=", "scale": 2}), json!({"year": 1969, "month": 12, "day": 31})))
+    )
+}
+
+fn protobuf_versions() -> [(String, Value); 2] {
+    [
+        ("int32", "cost", ""),
+        ("int64", "price", "string note = 9;"),
+    ]
+    .map(|(id, price, added)| {
+        let schema = protobuf_schema(id, price, added);
+        let decimal = json!({"value": "+DE=", "scale": 2});
+        let date = json!({"year": 1969, "month": 12, "day": 31});
+        (schema, row(price, decimal, date))
     })
 }
 
@@ -119,7 +129,8 @@ fn copy_with_confluent(server: &Server, from: &str, to: &str) {
 /// With Kafka Connect's own types for times. `postgres.rs` has Debezium's.
 fn from_postgres(server: &Server, database: &PostgreSql) -> Vec<Topic> {
     database.sql(&format!(
-        "CREATE TABLE t (id int PRIMARY KEY, big bigint, price numeric(10, 2), due date, placed timestamp(3), ratio float8,
+        "CREATE TABLE t (id int PRIMARY KEY, big bigint, price numeric(10, 2), due date, placed \
+         timestamp(3), ratio float8,
             is_paid boolean, name text);
         INSERT INTO t VALUES ('{}')",
         ROW.map(|it| it.1).join("', '")

@@ -41,7 +41,8 @@ impl Planner<'_> {
                 || [&node.left, &node.right]
                     .iter()
                     .any(|it| it.max_rows() == Some(1)),
-            "a join needs an equality between its sides, unless one is an aggregate without GROUP BY"
+            "a join needs an equality between its sides, unless one is an aggregate without GROUP \
+             BY"
         );
         let flow = self.join_operator(node, is_outer, &node.schema)?;
         // This way the pairs of many changes are tested at once.
@@ -78,8 +79,10 @@ impl Planner<'_> {
         let inputs = self.join_inputs(sides, &node.on, None, times)?;
         let revises = !matches!(node.join_type, JoinType::Inner | JoinType::LeftSemi)
             && interval.is_none_or(|it| !it.is_final);
-        let changes = (inputs[0].changes.or(inputs[1].changes))
-            .or(revises.then_some("those of an outer join or a subquery do when a partner comes, unless it limits time and has WITH (grace = '…')"));
+        let changes = (inputs[0].changes.or(inputs[1].changes)).or(revises.then_some(
+            "those of an outer join or a subquery do when a partner comes, unless it limits time \
+             and has WITH (grace = '…')",
+        ));
         let join = Join {
             widths: sides.map(|it| it.schema().fields().len()),
             is_outer,
@@ -122,7 +125,10 @@ impl Planner<'_> {
             grace: times.as_ref().and_then(|_| self.use_grace(0)),
             limits: LIMITS,
         };
-        let changes = join.grace.is_none().then_some("an ASOF JOIN's do when a version is delayed, unless it looks back and has WITH (grace = '…')");
+        let changes = join.grace.is_none().then_some(
+            "an ASOF JOIN's do when a version is delayed, unless it looks back and has WITH \
+             (grace = '…')",
+        );
         let inputs = self.join_inputs(sides, &node.on, Some([left, right]), times)?;
         Ok(self.stateful(
             topology::Operator::AsOfJoin(join),

@@ -68,7 +68,10 @@ impl Planner<'_> {
             grace: time.and_then(|_| self.use_grace(0)),
             limits: LIMITS,
         };
-        let changes = over.grace.is_none().then_some("those of OVER and LIMIT do, unless they are sorted by a TIMESTAMP directly from records (cast a number or a text), look only back, and have WITH (grace = '…')");
+        let changes = over.grace.is_none().then_some(
+            "those of OVER and LIMIT do, unless they are sorted by a TIMESTAMP directly from \
+             records (cast a number or a text), look only back, and have WITH (grace = '…')",
+        );
         let input = input.checked(&[Check::Key(keys + width..keys + width + order_by.len())]);
         Ok(self.stateful(
             Operator::Over(over),
@@ -109,7 +112,8 @@ fn functions_of(node: &logical::Window) -> Result<Vec<WindowFunction>> {
         all.iter()
             .all(|it| it.params.partition_by == first.partition_by
                 && it.params.order_by == first.order_by),
-        "these windows sort by the same columns, but differ in PARTITION BY: put one into a subquery"
+        "these windows sort by the same columns, but differ in PARTITION BY: put one into a \
+         subquery"
     );
     Ok(all)
 }
@@ -165,12 +169,16 @@ fn plan_window_call(
             (FrameFunction::Aggregate(call), arguments)
         }
         _ => bail!(
-            "OVER takes row_number, rank, dense_rank, lag, lead, first_value, last_value and aggregates, not {name}"
+            "OVER takes row_number, rank, dense_rank, lag, lead, first_value, last_value and \
+             aggregates, not {name}"
         ),
     };
     columns.extend(arguments);
     let end = bound_of(&params.window_frame.end_bound, params, input)?.with_context(|| {
-        format!("each row would change {name} for all others: give OVER an ORDER BY and a frame that ends, or join with a GROUP BY")
+        format!(
+            "each row would change {name} for all others: give OVER an ORDER BY and a frame that \
+             ends, or join with a GROUP BY"
+        )
     })?;
     let frame = Frame {
         start: bound_of(&params.window_frame.start_bound, params, input)?,
