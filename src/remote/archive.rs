@@ -231,12 +231,12 @@ impl Folder {
 
     /// Reads a manifest with all its pages.
     pub async fn read_manifest(&self, name: ObjectName) -> Result<Manifest> {
-        let mut manifest: Manifest = self.read_value(name, None, None).await?;
+        let mut manifest: Manifest = self.read_value(name, None).await?;
         let pages = Vec::from_iter(
             manifest
                 .pages
                 .iter()
-                .map(|it| self.read_value::<Vec<DataObject>>(it.name, None, None)),
+                .map(|it| self.read_value::<Vec<DataObject>>(it.name, None)),
         );
         let paged = stream::iter(pages)
             .buffered(PAGES_AT_ONCE)
@@ -292,10 +292,9 @@ impl Folder {
         &self,
         name: ObjectName,
         range: Option<Range<u64>>,
-        key: Option<&BackupKey>,
     ) -> Result<T> {
-        rmp_serde::from_slice(&self.read_block(name, range, key).await?)
-            .map_err(|error| self.damaged(name, error))
+        let block = self.read_block(name, range, None).await?;
+        klamm_wire::msgpack::read(&mut &block[..]).map_err(|error| self.damaged(name, error))
     }
 
     async fn write_value(

@@ -47,7 +47,8 @@ impl Archive {
                 "it is encrypted, and remote.backup_key_file isn't set",
             )
         })?;
-        let backup: Backup = folder.read_value(name, None, Some(key)).await?;
+        let block = folder.read_block(name, None, Some(key)).await?;
+        let backup = Backup::decode(&block).map_err(|reason| folder.damaged(name, reason))?;
         match backup.image.metadata_version() > METADATA_VERSION {
             true => Err(folder.damaged(name, "it has the metadata version of a later release")),
             false => Ok(Backup { cluster, ..backup }),
@@ -56,6 +57,11 @@ impl Archive {
 }
 
 impl Backup {
+    /// Neither generic nor `async`, so that the code for the whole metadata is compiled only in this crate.
+    fn decode(mut block: &[u8]) -> std::result::Result<Backup, String> {
+        klamm_wire::msgpack::read(&mut block).map_err(|error| error.to_string())
+    }
+
     /// A partition as of its latest manifest, all of whose objects exist. `None` if it never had one.
     ///
     /// That manifest needn't have been committed, since only stable records are uploaded. It never falls back to an earlier

@@ -261,7 +261,7 @@ impl RemotePartition<'_> {
             let folder = folder.clone();
             async move {
                 let Index { chunks, aborted } = folder
-                    .read_value(name, Some(bytes - index_bytes..bytes), None)
+                    .read_value(name, Some(bytes - index_bytes..bytes))
                     .await?;
                 let aborted = AbortedTransactions::of(Vec::from_iter(aborted));
                 Ok(Arc::new(LoadedIndex {
