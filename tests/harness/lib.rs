@@ -21,6 +21,7 @@
 //! | [`acknowledgements`] | when writes were acknowledged |
 //! | [`history`] | compares what was written with what is read |
 //! | [`rng`] | random numbers that a seed repeats |
+//! | [`planted`] | the seeds with which simulators find planted faults |
 //! | [`wait`] | waits for a condition, up to a limit |
 
 pub mod acknowledgements;
@@ -40,6 +41,7 @@ pub mod mixed_writers;
 pub mod network;
 pub mod node;
 pub mod paced_writer;
+pub mod planted;
 pub mod process;
 pub mod proxy;
 pub mod raw_cluster;

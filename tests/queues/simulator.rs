@@ -10,6 +10,7 @@ use klamm::engine::share::*;
 use klamm::model::queue::AcknowledgeType::*;
 use klamm::model::{ErrorCode, LeaderEpoch, Now, Offset, PartitionId, Timestamp, TopicId};
 use klamm_harness::env_number;
+use klamm_harness::planted::assert_found;
 use klamm_harness::rng::Rng;
 
 const PARTITION: PartitionId = PartitionId {
@@ -475,31 +476,43 @@ fn the_invariants_hold() {
 
 #[test]
 fn each_planted_fault_is_found() {
-    for (fault, violation) in [
-        (Fault::ConfirmsEarly, "a confirmed record comes again"),
-        (Fault::IgnoresFence, "an old write takes effect"),
-        (Fault::DropsDeadLetters, "a record is lost"),
-        (Fault::SkipsRecords, "a record is lost"),
-        (Fault::IgnoresDelays, "a record comes early"),
-        (Fault::IgnoresKeys, "a key is out of order"),
-        (Fault::LosesPages, "replay gives another state"),
-        (Fault::LosesLocks, "two members hold a record"),
-        (Fault::ForgetsDeliveries, "a stored count falls"),
-        (Fault::CountsDeliveriesTwice, "a stored count is too high"),
+    // Each fault with the violation that must reveal it, and a seed. Every third seed from 2 on has large batches, and is quick.
+    let planted = [
+        (Fault::ConfirmsEarly, "a confirmed record comes again", 2),
+        (Fault::IgnoresFence, "an old write takes effect", 2),
+        (Fault::DropsDeadLetters, "a record is lost", 2),
+        (Fault::SkipsRecords, "a record is lost", 0),
+        (Fault::IgnoresDelays, "a record comes early", 2),
+        (Fault::IgnoresKeys, "a key is out of order", 1),
+        (Fault::LosesPages, "replay gives another state", 6),
+        (Fault::LosesLocks, "two members hold a record", 2),
+        (Fault::ForgetsDeliveries, "a stored count falls", 2),
+        (
+            Fault::CountsDeliveriesTwice,
+            "a stored count is too high",
+            2,
+        ),
         (
             Fault::ShowsHiddenRecords,
             "a marker or an aborted record comes",
+            2,
         ),
-        (Fault::ReadsUndecidedRecords, "an undecided record comes"),
-        (Fault::IgnoresDeliveryLimit, "a record comes too often"),
-        (Fault::IgnoresLockLimit, "too many records are locked"),
-        (Fault::IgnoresPendingLimit, "too many records are pending"),
-        (Fault::KeepsDeadLetters, "a record never finishes"),
-    ] {
-        // The first seed has large batches, and is the quickest.
-        assert!(
-            (2..11).any(|seed| World::new(seed, Some(fault)).run() == Err(violation)),
-            "{fault:?}"
-        );
-    }
+        (Fault::ReadsUndecidedRecords, "an undecided record comes", 2),
+        (Fault::IgnoresDeliveryLimit, "a record comes too often", 2),
+        (Fault::IgnoresLockLimit, "too many records are locked", 2),
+        (
+            Fault::IgnoresPendingLimit,
+            "too many records are pending",
+            2,
+        ),
+        (Fault::KeepsDeadLetters, "a record never finishes", 2),
+    ];
+    let pinned = planted.map(|(fault, violation, seed)| ((fault, violation), seed));
+    assert_found(&pinned, |seed, planted| {
+        let outcome = World::new(seed, planted.map(|(fault, _)| fault)).run();
+        match planted {
+            Some((_, violation)) if outcome != Err(violation) => Ok(()),
+            _ => outcome,
+        }
+    });
 }

@@ -7,6 +7,7 @@ use klamm::engine::replica::{CommitRule, LogTail};
 use klamm::engine::supervision::Reporting;
 use klamm::model::{BrokerId, LogSummary, Offset, TopicPartition};
 use klamm_harness::env_number;
+use klamm_harness::planted::assert_found;
 
 use crate::log::Log;
 use crate::metadata::{id, incarnation, PARTITION};
@@ -14,7 +15,7 @@ use crate::node::{End, Node, Work};
 use crate::rules::Broken;
 use crate::truth::Checked;
 use crate::world::World;
-use crate::{NODES, SEEDS, SEEDS_TO_FIND, STEPS};
+use crate::{NODES, SEEDS, STEPS};
 
 /// An earlier copy of a node's disk.
 #[derive(Clone, Default)]
@@ -218,8 +219,9 @@ fn the_only_good_replica_keeps_its_committed_records_under_any_leader() {
         let run = run_with_two_bad_disks(seed, Broken::Nothing);
         assert_eq!(run, Ok(()), "seed {seed}");
     }
-    let is_found = |seed| run_with_two_bad_disks(seed, Broken::FollowsAnyLeader).is_err();
-    assert!((0..SEEDS).any(is_found));
+    assert_found(&[(Broken::FollowsAnyLeader, 60)], |seed, broken| {
+        run_with_two_bad_disks(seed, broken.unwrap_or(Broken::Nothing))
+    });
 }
 
 impl World {
@@ -288,19 +290,20 @@ fn run_with_only_an_earlier_disk(seed: u64, broken: Broken) -> Checked {
 #[test]
 fn no_incomplete_log_wins_after_the_worst_outages() {
     type Run = fn(u64, Broken) -> Checked;
-    let outages: [(Run, Broken); 3] = [
+    let outages: [(Run, Broken, u64); 3] = [
         (
             run_with_a_short_and_a_damaged_log,
             Broken::DamagedLogAnswers,
+            2,
         ),
-        (run_with_a_replaced_epoch, Broken::LatestEpochWins),
-        (run_with_only_an_earlier_disk, Broken::EarlierDiskCounts),
+        (run_with_a_replaced_epoch, Broken::LatestEpochWins, 433),
+        (run_with_only_an_earlier_disk, Broken::EarlierDiskCounts, 5),
     ];
-    for (run, broken) in outages {
-        let found = (0..SEEDS_TO_FIND).find(|seed| run(*seed, broken).is_err());
-        println!("{broken:?}: seed {found:?}");
-        let seeds = 0..env_number("KLAMM_SEEDS", SEEDS) / 6;
-        for seed in seeds.chain([found.expect("the broken rule is found")]) {
+    for (run, broken, pinned) in outages {
+        assert_found(&[(broken, pinned)], |seed, broken| {
+            run(seed, broken.unwrap_or(Broken::Nothing))
+        });
+        for seed in 0..env_number("KLAMM_SEEDS", SEEDS) / 6 {
             assert_eq!(run(seed, Broken::Nothing), Ok(()), "seed {seed}");
         }
     }

@@ -18,6 +18,7 @@ use klamm::engine::metadata::{MetadataCommand, METADATA_VERSION};
 use klamm::engine::supervision::Cleanup;
 use klamm::model::{BrokerId, ClusterId, DirectoryId, TopicPartition, Uptime};
 use klamm_harness::env_number;
+use klamm_harness::planted::assert_found;
 use uuid::Uuid;
 
 use crate::metadata::{id, PARTITION};
@@ -261,6 +262,7 @@ fn records_are_kept_while_nodes_join_and_replicas_and_votes_move() {
 
 #[test]
 fn a_replica_that_is_deleted_while_it_moves_is_found() {
-    let run = |seed| World::growing(seed, Broken::DeletedWhileMoving).run(STEPS);
-    assert!((1..=SEEDS).any(|seed| run(seed).is_err()));
+    assert_found(&[(Broken::DeletedWhileMoving, 0)], |seed, broken| {
+        World::growing(seed, broken.unwrap_or(Broken::Nothing)).run(STEPS)
+    });
 }

@@ -27,7 +27,7 @@
 //! # The rules, and the switches that break them
 //!
 //! A checker that never fails proves nothing. So each rule can be broken on purpose ([`Broken`]), and the checker must
-//! find it within [`SEEDS_TO_FIND`] seeds.
+//! find it with the seed that is pinned for it.
 //!
 //! | rule | switches |
 //! |---|---|
@@ -78,6 +78,7 @@ mod truth;
 mod world;
 
 use klamm_harness::env_number;
+use klamm_harness::planted::assert_found;
 
 use rules::Broken;
 use world::World;
@@ -86,10 +87,7 @@ const NODES: usize = 3;
 const STEPS: usize = 4_000;
 /// Seeds when nobody asks for more.
 const SEEDS: u64 = 300;
-/// The most seeds that are tried for a broken rule. Most rules need a few hundred, and some thousands.
-const SEEDS_TO_FIND: u64 = 20_000;
-/// Tried first, to save the longest searches. When the simulator changes, the test prints other ones. In the last, a
-/// deposed leader dies while it falls asleep.
+/// These reach rare states. In the last, a deposed leader dies while it falls asleep.
 const RARE_SEEDS: [u64; 5] = [3_932, 455, 430, 8_005, 5_408];
 
 fn run(seed: u64, broken: Broken) -> Result<World, String> {
@@ -125,16 +123,7 @@ fn acknowledged_records_are_kept_and_all_logs_agree_with_any_seed() {
 
 #[test]
 fn each_broken_rule_is_found() {
-    let mut missed = Vec::new();
-    for broken in Broken::ALL {
-        let seeds = RARE_SEEDS.into_iter().chain(1..=SEEDS_TO_FIND);
-        let found = seeds
-            .map(|seed| (seed, run(seed, broken)))
-            .find(|(_, run)| run.is_err());
-        match found {
-            Some((seed, Err(error))) => println!("{broken:?}: seed {seed}, {error}"),
-            _ => missed.push(broken),
-        }
-    }
-    assert!(missed.is_empty(), "{missed:?} aren't found");
+    assert_found(&Broken::PINNED, |seed, broken| {
+        run(seed, broken.unwrap_or(Broken::Nothing)).map(drop)
+    });
 }

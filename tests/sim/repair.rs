@@ -3,6 +3,7 @@
 
 use klamm::engine::supervision::Verdict;
 use klamm_harness::env_number;
+use klamm_harness::planted::assert_found;
 
 use crate::metadata::{id, PARTITION};
 use crate::node::Node;
@@ -109,9 +110,11 @@ fn replicas_with_damage_in_different_places_heal() {
 
 #[test]
 fn each_broken_rule_of_repairs_is_found() {
-    for broken in [Broken::AnyEpochRepairs, Broken::GivenUpUnverified] {
-        let found = (1..3 * SEEDS).find_map(|seed| Some((seed, run(seed, broken).err()?)));
-        println!("{broken:?}: {found:?}");
-        assert!(found.is_some(), "{broken:?} isn't found");
-    }
+    let pinned = [
+        (Broken::AnyEpochRepairs, 222),
+        (Broken::GivenUpUnverified, 2),
+    ];
+    assert_found(&pinned, |seed, broken| {
+        run(seed, broken.unwrap_or(Broken::Nothing))
+    });
 }

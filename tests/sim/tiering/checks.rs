@@ -8,7 +8,7 @@ use klamm::model::{ClusterId, LeaderEpoch, Offset, Outcome};
 use klamm::record::BatchHeader;
 
 use super::replica::{outcome, Replica, OFFSET_BYTES_MAX};
-use super::rules::{Broken, Invariant};
+use super::rules::Invariant;
 use super::store::{is_hidden, offsets, Stored};
 use super::world::{View, World};
 use crate::metadata::PARTITION;
@@ -74,7 +74,7 @@ impl World {
         if self.violation.is_none()
             && self
                 .broken
-                .is_none_or(|it| Broken::ALL.contains(&(it, invariant)))
+                .is_none_or(|broken| broken.invariant() == invariant)
         {
             self.violation = Some(format!(
                 "at {} ms, {invariant:?}: {problem}; {}",

@@ -22,6 +22,7 @@ use std::collections::BTreeMap;
 use std::panic::catch_unwind;
 
 use klamm_harness::env_number;
+use klamm_harness::planted::assert_found;
 
 use rules::Broken;
 use world::World;
@@ -31,8 +32,6 @@ const SEEDS: u64 = 25;
 /// A log that starts within a batch diverges there; a snapshot of the producers is lost before it is needed; a node crashes
 /// after it has cut committed records.
 const RARE_SEEDS: [u64; 3] = [211, 328, 376];
-/// Within so many seeds each broken rule is found.
-const SEEDS_TO_FIND: u64 = 1_000;
 /// What must happen in [`SEEDS`] runs, or the invariants say little.
 const EXPECTED: [&str; 10] = [
     "uploads",
@@ -70,11 +69,8 @@ fn both_tiers_keep_all_records_and_the_bucket_nothing_else_with_any_seed() {
 
 #[test]
 fn each_broken_rule_is_found_by_its_invariant() {
-    for (broken, _) in Broken::ALL {
-        let violation = |seed| Some((seed, World::new(seed, Some(broken)).run().err()?));
-        let found = (1..=SEEDS_TO_FIND).find_map(violation);
-        let (seed, error) = found.unwrap_or_else(|| panic!("{broken:?} isn't found"));
-        println!("{broken:?}: seed {seed}, {error}");
-        assert_eq!(World::new(seed, None).run().err(), None, "seed {seed}");
-    }
+    let pinned = Broken::ALL.map(|(broken, _, seed)| (broken, seed));
+    assert_found(&pinned, |seed, broken| {
+        World::new(seed, broken).run().map(drop)
+    });
 }

@@ -45,20 +45,26 @@ pub enum Broken {
 }
 
 impl Broken {
-    /// Each with the invariant whose check must find it.
-    pub const ALL: [(Broken, Invariant); 10] = [
-        (Broken::RetentionIgnoresPointer, Invariant::NothingLost),
-        (Broken::NoRecovery, Invariant::NothingLost),
-        (Broken::UncommittedIsGarbage, Invariant::ManifestIsTrue),
-        (Broken::AnyEpochCommits, Invariant::LeadersAreFenced),
+    /// Each rule with the invariant whose check must find it, and a seed with which it does.
+    pub const ALL: [(Broken, Invariant, u64); 10] = [
+        (Broken::RetentionIgnoresPointer, Invariant::NothingLost, 1),
+        (Broken::NoRecovery, Invariant::NothingLost, 9),
+        (Broken::UncommittedIsGarbage, Invariant::ManifestIsTrue, 1),
+        (Broken::AnyEpochCommits, Invariant::LeadersAreFenced, 1),
         (
             Broken::OpenTransactionsUploaded,
             Invariant::AbortedAreHidden,
+            1,
         ),
-        (Broken::LaterMarkersIgnored, Invariant::AbortedAreHidden),
-        (Broken::NoSeed, Invariant::SeedsAreComplete),
-        (Broken::SnapshotNotSynced, Invariant::SeedsAreComplete),
-        (Broken::OnlyOwnGarbage, Invariant::BucketSettles),
-        (Broken::ManifestFirst, Invariant::RestoresArePrefixes),
+        (Broken::LaterMarkersIgnored, Invariant::AbortedAreHidden, 1),
+        (Broken::NoSeed, Invariant::SeedsAreComplete, 1),
+        (Broken::SnapshotNotSynced, Invariant::SeedsAreComplete, 7),
+        (Broken::OnlyOwnGarbage, Invariant::BucketSettles, 1),
+        (Broken::ManifestFirst, Invariant::RestoresArePrefixes, 7),
     ];
+
+    pub fn invariant(self) -> Invariant {
+        let own = Broken::ALL.into_iter().find(|(broken, ..)| *broken == self);
+        own.expect("each rule is listed").1
+    }
 }

@@ -36,14 +36,13 @@ mod world;
 use std::collections::BTreeMap;
 
 use klamm_harness::env_number;
+use klamm_harness::planted::assert_found;
 
 use rules::Broken;
 use world::World;
 
 /// Seeds when nobody asks for more.
 const SEEDS: u64 = 100;
-/// Within so many seeds each broken rule is found.
-const SEEDS_TO_FIND: u64 = 2_000;
 /// What must happen in [`SEEDS`] runs, or the invariants say little.
 const EXPECTED: [&str; 9] = [
     "commits of version 1",
@@ -76,16 +75,7 @@ fn transactions_are_atomic_and_none_hangs_with_any_seed() {
 
 #[test]
 fn each_broken_rule_is_found_by_its_invariant() {
-    let mut missed = Vec::new();
-    for broken in Broken::ALL {
-        let violation = |seed| Some((seed, World::new(seed, Some(broken)).run().err()?));
-        match (1..=SEEDS_TO_FIND).find_map(violation) {
-            Some((seed, error)) => {
-                println!("{broken:?}: seed {seed}, {error}");
-                assert_eq!(World::new(seed, None).run().err(), None, "seed {seed}");
-            }
-            None => missed.push(broken),
-        }
-    }
-    assert!(missed.is_empty(), "{missed:?} aren't found");
+    assert_found(&Broken::PINNED, |seed, broken| {
+        World::new(seed, broken).run().map(drop)
+    });
 }

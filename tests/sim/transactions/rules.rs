@@ -59,22 +59,23 @@ pub enum Broken {
 }
 
 impl Broken {
-    pub const ALL: [Broken; 15] = [
-        Broken::MarkerBeforePrepare,
-        Broken::AnyMarkerEnds,
-        Broken::StaleConfirmationTaken,
-        Broken::NoVerification,
-        Broken::MarkerForAnyLeader,
-        Broken::UncommittedMarkerCounts,
-        Broken::OpenProducerForgotten,
-        Broken::LateEndTaken,
-        Broken::AnyConnectionEnds,
-        Broken::MarkerOfAnyCoordinator,
-        Broken::PendingOffsetCounts,
-        Broken::MarkerDropsLaterCommit,
-        Broken::PendingOffsetIsStable,
-        Broken::RepeatedMarkerRefused,
-        Broken::MarkersNotResumed,
+    /// Each rule with a seed that finds it.
+    pub const PINNED: [(Broken, u64); 15] = [
+        (Broken::MarkerBeforePrepare, 1),
+        (Broken::AnyMarkerEnds, 1),
+        (Broken::StaleConfirmationTaken, 5),
+        (Broken::NoVerification, 1),
+        (Broken::MarkerForAnyLeader, 83),
+        (Broken::UncommittedMarkerCounts, 1),
+        (Broken::OpenProducerForgotten, 1),
+        (Broken::LateEndTaken, 21),
+        (Broken::AnyConnectionEnds, 25),
+        (Broken::MarkerOfAnyCoordinator, 2),
+        (Broken::PendingOffsetCounts, 1),
+        (Broken::MarkerDropsLaterCommit, 2),
+        (Broken::PendingOffsetIsStable, 1),
+        (Broken::RepeatedMarkerRefused, 1),
+        (Broken::MarkersNotResumed, 1),
     ];
 
     /// The invariant whose check must find it. The others aren't reported meanwhile.
