@@ -11,7 +11,8 @@ case ${1:-} in
 0.1.0) commit=66d215b ;;
 0.2.0) commit=477a72e ;;
 0.3.0) commit=d3d06f3c ;;
-*) echo "usage: $0 0.1.0|0.2.0|0.3.0" >&2 && exit 2 ;;
+0.4.0) commit=ebba4707 ;;
+*) echo "usage: $0 0.1.0|0.2.0|0.3.0|0.4.0" >&2 && exit 2 ;;
 esac
 
 # The releases share a target directory, so that their dependencies are compiled once. Their sources get the current

@@ -261,6 +261,12 @@ async fn a_cluster_of_release_0_3_keeps_them_too_gets_queues_and_survives_a_lost
     }
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "builds release 0.4.0 from the repository's history"]
+async fn a_cluster_of_release_0_4_keeps_its_transactions_offsets_and_schemas_in_an_upgrade() {
+    upgrade_with_transactions_and_schemas("0.4.0").await;
+}
+
 async fn upgrade_with_transactions_and_schemas(version: &str) -> Cluster {
     let release = binary::release(version);
     let earlier = [(binary::OVERRIDE, release.as_str())];
