@@ -16,12 +16,12 @@ use klamm::model::{BrokerId, ErrorCode, Offset};
 use klamm::protocol::incremental_alter_configs::AlterConfigOp;
 use klamm_harness::binary;
 use klamm_harness::damage::Damage;
-use klamm_harness::history::{check, Copies, Outcome};
+use klamm_harness::history::{Copies, Outcome, check};
 use klamm_harness::http::{get, register_schema};
 use klamm_harness::mixed_writers::{MixedWriters, ONE_REQUEST, PARTITIONS, TOPIC};
 use klamm_harness::raw_cluster::{RawCluster, Role};
-use klamm_harness::raw_producer::{RawProducer, PROTOCOLS, STATE_PARTITIONS, STATE_TOPIC};
-use klamm_harness::{eventually, Cluster, NODES, WAIT_MAX};
+use klamm_harness::raw_producer::{PROTOCOLS, RawProducer, STATE_PARTITIONS, STATE_TOPIC};
+use klamm_harness::{Cluster, NODES, WAIT_MAX, eventually};
 
 use crate::command_line::{fails, succeeds};
 

@@ -11,7 +11,7 @@ use klamm_model::{BrokerId, PartitionId};
 use rustix::process::Signal;
 
 use crate::network::Network;
-use crate::node::{free_address, Node};
+use crate::node::{Node, free_address};
 use crate::{binary, eventually, log_files};
 
 /// The setting with which consumers read from the replica in their [`rack`].

@@ -11,12 +11,12 @@ use klamm_client::{
     Client, ClientError, ConsumerConfig, NewTopic, ProducerConfig, ProducerRecord, StartAt,
 };
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 use crate::node::free_address;
 use crate::process::Process;
 use crate::raw_producer::STATE_PARTITIONS;
-use crate::{binary, http, Cluster, Node, WAIT_MAX};
+use crate::{Cluster, Node, WAIT_MAX, binary, http};
 
 pub const STRING_CONVERTER: &str = "org.apache.kafka.connect.storage.StringConverter";
 /// The first source would have to wait for 50 partitions.

@@ -3,10 +3,10 @@
 use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
-use crate::process::Process;
 use crate::WAIT_MAX;
+use crate::process::Process;
 
 /// The address that the broker's log names.
 pub fn http_address(broker: &Process) -> SocketAddr {

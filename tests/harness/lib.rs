@@ -55,11 +55,11 @@ pub mod transaction_log;
 pub mod wait;
 pub mod wire;
 
-pub use broker::{Broker, Setup, ENCODINGS};
+pub use broker::{Broker, ENCODINGS, Setup};
 pub use cluster::{Cluster, EAGER_BALANCER, NODES};
 pub use connect::Connect;
 pub use node::Node;
-pub use wait::{eventually, eventually_async, WAIT_MAX};
+pub use wait::{WAIT_MAX, eventually, eventually_async};
 
 /// A number from the environment.
 pub fn env_number(name: &str, default: u64) -> u64 {

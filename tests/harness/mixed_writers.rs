@@ -12,9 +12,9 @@ use std::time::{Duration, Instant};
 
 use klamm_client::{ProducerConfig, ProducerRecord};
 use klamm_model::Timestamp;
+use rdkafka::ClientContext;
 use rdkafka::config::RDKafkaLogLevel;
 use rdkafka::producer::{FutureProducer, FutureRecord};
-use rdkafka::ClientContext;
 use tokio::task::JoinHandle;
 
 use crate::acknowledgements::Acknowledgements;

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use klamm_model::BrokerId;
 
-use crate::proxy::{Direction, Proxy};
 use crate::NODES;
+use crate::proxy::{Direction, Proxy};
 
 /// By the node that connects, and the one that it connects to.
 #[derive(Default)]

@@ -3,18 +3,18 @@
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::ops::{Deref, DerefMut};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU16, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::{Duration, Instant};
 
 use klamm_model::PartitionId;
 use rustix::process::Signal;
 
+use crate::WAIT_MAX;
 use crate::binary;
 use crate::broker::Setup;
 use crate::log_files;
 use crate::process::Process;
-use crate::WAIT_MAX;
 
 /// A broker with fixed addresses and its own data directory. It is killed when it is dropped. Warnings that it logs
 /// go to the test's stderr.

@@ -1,7 +1,7 @@
 //! A writer with a fixed rate, which measures latencies while something else happens.
 
-use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::time::{Duration, Instant};
 
 use hdrhistogram::Histogram;

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use klamm_model::{BrokerId, ErrorCode};
 use klamm_protocol::metadata::MetadataRequestTopic;
-use klamm_protocol::{find_coordinator, metadata, Api};
+use klamm_protocol::{Api, find_coordinator, metadata};
 
 use crate::wire::Wire;
 use crate::{Cluster, WAIT_MAX};

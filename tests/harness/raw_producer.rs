@@ -16,7 +16,7 @@ use klamm_record::ProducerStamp;
 
 use crate::batches;
 use crate::raw_cluster::{RawCluster, Role};
-use crate::requests::{only_result, produce_request, ACKS_ALL};
+use crate::requests::{ACKS_ALL, only_result, produce_request};
 
 /// The coordinators' topic.
 pub const STATE_TOPIC: &str = "__transaction_state";

@@ -12,13 +12,13 @@ use klamm_protocol::list_offsets::{
 };
 use klamm_protocol::produce::{PartitionProduceData, PartitionProduceResponse, TopicProduceData};
 use klamm_protocol::{
-    create_topics, delete_topics, describe_actors, fetch, find_coordinator, join_group,
-    list_offsets, metadata, produce, Opaque, Records,
+    Opaque, Records, create_topics, delete_topics, describe_actors, fetch, find_coordinator,
+    join_group, list_offsets, metadata, produce,
 };
 
+use crate::WAIT_MAX;
 use crate::batches;
 use crate::wire::Wire;
-use crate::WAIT_MAX;
 
 /// The service whose failure ends the process.
 pub const VITAL_SERVICE: &str = "login_revocation";

@@ -5,16 +5,16 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use klamm_client::ClientTls;
-use klamm_model::{ErrorCode, ScramMechanism, SCRAM_ITERATIONS};
+use klamm_model::{ErrorCode, SCRAM_ITERATIONS, ScramMechanism};
 use klamm_protocol::alter_user_scram_credentials::{self as alter, ScramCredentialUpsertion};
-use klamm_protocol::sasl::scram::{random_salt, salted_password};
 use klamm_protocol::sasl::Credentials;
-use klamm_protocol::{sasl_authenticate, sasl_handshake, Opaque};
+use klamm_protocol::sasl::scram::{random_salt, salted_password};
+use klamm_protocol::{Opaque, sasl_authenticate, sasl_handshake};
 use klamm_transport::{Authority, Issued};
 use tempfile::TempDir;
 
-use crate::wire::Wire;
 use crate::Setup;
+use crate::wire::Wire;
 
 const LIFETIME: Duration = Duration::from_secs(100 * 24 * 60 * 60);
 

@@ -14,8 +14,8 @@ use klamm_protocol::incremental_alter_configs::AlterConfigOp;
 use klamm_protocol::list_offsets::EARLIEST_LOCAL_TIMESTAMP;
 use klamm_record::Codec;
 
-use crate::rng::Rng;
 use crate::WAIT_MAX;
+use crate::rng::Rng;
 
 /// A record that is so much later than the others starts a new segment.
 const SEGMENT_MS: i64 = 5_000;

@@ -9,7 +9,7 @@ use klamm_record::Batch;
 
 use crate::raw_cluster::{RawCluster, Role};
 use crate::requests::{fetch_request, only_partition};
-use crate::{batches, WAIT_MAX};
+use crate::{WAIT_MAX, batches};
 
 const FETCH_VERSION: i16 = 12;
 const POLL_INTERVAL: Duration = Duration::from_millis(5);

@@ -5,11 +5,11 @@ use std::net::{IpAddr, Shutdown, SocketAddr, TcpStream};
 
 use bytes::{Bytes, BytesMut};
 use klamm_protocol::codec::{
-    decode_response, encode_request, response_correlation_id, Answer, RequestHeader,
+    Answer, RequestHeader, decode_response, encode_request, response_correlation_id,
 };
-use klamm_protocol::frame::{split_frame, FRAME_BYTES_MAX};
+use klamm_protocol::frame::{FRAME_BYTES_MAX, split_frame};
 use klamm_protocol::kafka::{Decoder, Encoder, Field, Tag};
-use klamm_protocol::{api_versions, Api, ApiKey, Encoding, Request};
+use klamm_protocol::{Api, ApiKey, Encoding, Request, api_versions};
 use tokio::net::TcpSocket;
 
 use crate::WAIT_MAX;
@@ -106,7 +106,7 @@ impl Wire {
                 Ok(0) => return Ok(Event::Closed),
                 Ok(read) => self.received.extend_from_slice(&chunk[..read]),
                 Err(error) if error.kind() == io::ErrorKind::ConnectionReset => {
-                    return Ok(Event::Closed)
+                    return Ok(Event::Closed);
                 }
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                 Err(error) => return Err(error),

@@ -1,12 +1,12 @@
 //! The metadata that each node has, and the nodes' requests to the controller.
 
+use klamm::engine::metadata::MetadataImage;
 use klamm::engine::metadata::alter_partition::{IsrChange, IsrMember, IsrOutcome};
 use klamm::engine::metadata::change::Change;
-use klamm::engine::metadata::MetadataImage;
 use klamm::engine::replica::{IsrProposal, Membership};
 use klamm::model::{BrokerId, PartitionEpoch};
 
-use crate::metadata::{id, incarnation, PARTITION};
+use crate::metadata::{PARTITION, id, incarnation};
 use crate::node::{Node, Ticket, Work};
 use crate::rules::Broken;
 use crate::truth::Checked;

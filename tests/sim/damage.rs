@@ -1,8 +1,8 @@
 //! Bad disks, outages of all nodes, and the comparison of logs that follows.
 
+use klamm::engine::metadata::BrokerEpoch;
 use klamm::engine::metadata::change::Change;
 use klamm::engine::metadata::recover_partition::{LogReport, LossOfRecords, Survey};
-use klamm::engine::metadata::BrokerEpoch;
 use klamm::engine::replica::{CommitRule, LogTail};
 use klamm::engine::supervision::Reporting;
 use klamm::model::{BrokerId, LogSummary, Offset, TopicPartition};
@@ -10,7 +10,7 @@ use klamm_harness::env_number;
 use klamm_harness::planted::assert_found;
 
 use crate::log::Log;
-use crate::metadata::{id, incarnation, PARTITION};
+use crate::metadata::{PARTITION, id, incarnation};
 use crate::node::{End, Node, Work};
 use crate::rules::Broken;
 use crate::truth::Checked;

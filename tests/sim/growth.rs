@@ -14,14 +14,14 @@ use klamm::engine::metadata::change::Change;
 use klamm::engine::metadata::internal_topics::InternalTopicSettings;
 use klamm::engine::metadata::reassign::{Reassignment, ReplicationFactor};
 use klamm::engine::metadata::voters::{MetadataReplica, QuorumStatus, VoterKey};
-use klamm::engine::metadata::{MetadataCommand, METADATA_VERSION};
+use klamm::engine::metadata::{METADATA_VERSION, MetadataCommand};
 use klamm::engine::supervision::Cleanup;
 use klamm::model::{BrokerId, ClusterId, DirectoryId, TopicPartition, Uptime};
 use klamm_harness::env_number;
 use klamm_harness::planted::assert_found;
 use uuid::Uuid;
 
-use crate::metadata::{id, PARTITION};
+use crate::metadata::{PARTITION, id};
 use crate::node::{End, Node};
 use crate::rules::Broken;
 use crate::truth::Checked;
@@ -256,7 +256,9 @@ fn records_are_kept_while_nodes_join_and_replicas_and_votes_move() {
         (totals.iter_mut().zip(counts)).for_each(|(total, count)| *total += count as u64);
     }
     let [records, moves, changes] = totals;
-    println!("{seeds} seeds, {records} records acknowledged, {moves} moves, {changes} changes of the voters");
+    println!(
+        "{seeds} seeds, {records} records acknowledged, {moves} moves, {changes} changes of the voters"
+    );
     assert!(seeds < 100 || totals.iter().all(|total| *total > seeds));
 }
 

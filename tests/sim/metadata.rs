@@ -10,14 +10,14 @@ use klamm::engine::metadata::change::{Change, ChangeSettings, Decided};
 use klamm::engine::metadata::create_topics::NewTopicDefaults;
 use klamm::engine::metadata::register_broker::{BrokerRegistration, PreviousRun};
 use klamm::engine::metadata::{
-    BrokerDefaults, BrokerState, Endpoint, MetadataCommand, MetadataImage, MetadataLimits,
-    Partition, METADATA_VERSION,
+    BrokerDefaults, BrokerState, Endpoint, METADATA_VERSION, MetadataCommand, MetadataImage,
+    MetadataLimits, Partition,
 };
 use klamm::model::{BrokerId, ErrorCode, Incarnation, PartitionId, Refusal, TopicId};
 use uuid::Uuid;
 
-use crate::rules::Broken;
 use crate::NODES;
+use crate::rules::Broken;
 
 pub const PARTITION: PartitionId = PartitionId {
     topic_id: TopicId(Uuid::from_u128(1)),

@@ -16,7 +16,7 @@ use klamm::model::{BrokerId, LeaderEpoch, Offset, PartitionId, ReplicaSelector, 
 
 use crate::damage::Backup;
 use crate::log::{Log, Sync};
-use crate::metadata::{id, incarnation, PARTITION};
+use crate::metadata::{PARTITION, id, incarnation};
 use crate::rules::Broken;
 use crate::sleep::Sleep;
 

@@ -6,8 +6,8 @@ use klamm::engine::supervision::Role;
 use klamm::model::{LeaderEpoch, Offset, Uptime};
 
 use crate::links::Message;
-use crate::log::{headers, Log, Record};
-use crate::metadata::{id, PARTITION};
+use crate::log::{Log, Record, headers};
+use crate::metadata::{PARTITION, id};
 use crate::node::{Follower, Work};
 use crate::rules::Broken;
 use crate::truth::Checked;

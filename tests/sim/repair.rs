@@ -5,7 +5,7 @@ use klamm::engine::supervision::Verdict;
 use klamm_harness::env_number;
 use klamm_harness::planted::assert_found;
 
-use crate::metadata::{id, PARTITION};
+use crate::metadata::{PARTITION, id};
 use crate::node::Node;
 use crate::rules::Broken;
 use crate::truth::Checked;

@@ -7,7 +7,7 @@ use klamm::engine::replica::Epochs;
 use klamm::engine::supervision::{Answer, Answers, Effect, Question, Role, SleepOutcome};
 use klamm::model::{BrokerId, ErrorCode, LogSummary, Offset};
 
-use crate::metadata::{id, PARTITION};
+use crate::metadata::{PARTITION, id};
 use crate::node::Work;
 use crate::rules::Broken;
 use crate::truth::Checked;

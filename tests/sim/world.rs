@@ -8,15 +8,15 @@ use klamm::engine::replica::CommitRule;
 use klamm::engine::supervision::Role;
 use klamm::model::{BrokerId, Uptime};
 
+use crate::NODES;
 use crate::control::Request;
 use crate::growth::Growing;
 use crate::links::Links;
 use crate::log::Log;
-use crate::metadata::{id, Metadata};
+use crate::metadata::{Metadata, id};
 use crate::node::{End, Node, Ticket, Work};
 use crate::rules::Broken;
 use crate::truth::{Checked, Truth};
-use crate::NODES;
 use klamm_harness::rng::Rng;
 
 /// A follower that lags for longer is out of sync. Each simulation picks one of these at random.

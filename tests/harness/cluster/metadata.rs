@@ -7,8 +7,8 @@ use klamm_model::BrokerId;
 use klamm_protocol::describe_cluster::DescribeClusterBroker;
 use klamm_protocol::describe_quorum::DescribedPartition;
 
-use super::{connect, index, Cluster};
-use crate::{eventually_async, WAIT_MAX};
+use super::{Cluster, connect, index};
+use crate::{WAIT_MAX, eventually_async};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 

@@ -7,12 +7,12 @@ use klamm::engine::tier::{Manifest, RemoteLog};
 use klamm::model::{ClusterId, LeaderEpoch, Offset, Outcome};
 use klamm::record::BatchHeader;
 
-use super::replica::{outcome, Replica, OFFSET_BYTES_MAX};
+use super::replica::{OFFSET_BYTES_MAX, Replica, outcome};
 use super::rules::Invariant;
-use super::store::{is_hidden, offsets, Stored};
+use super::store::{Stored, is_hidden, offsets};
 use super::world::{View, World};
-use crate::metadata::PARTITION;
 use crate::NODES;
+use crate::metadata::PARTITION;
 
 /// The batch at each offset. No two have the same time and epoch, so the header identifies it.
 type History = BTreeMap<Offset, BatchHeader>;

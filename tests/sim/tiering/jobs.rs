@@ -1,7 +1,7 @@
 //! What the service for tiering does. A job is a list of requests, between which anything may happen.
 
-use klamm::engine::metadata::remote::RemoteCommand;
 use klamm::engine::metadata::MetadataCommand;
+use klamm::engine::metadata::remote::RemoteCommand;
 use klamm::engine::replica::Epochs;
 use klamm::engine::tier::{
     DataObject, Manifest, ManifestSummary, ObjectKind, ObjectName, Policy, Purpose, Task,
@@ -11,7 +11,7 @@ use klamm::record::Batch;
 use klamm::storage::log::AbortedTransactions;
 
 use super::rules::Broken;
-use super::store::{is_hidden, Object};
+use super::store::{Object, is_hidden};
 use super::world::{View, World};
 use crate::metadata::PARTITION;
 

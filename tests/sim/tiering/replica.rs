@@ -10,7 +10,7 @@ use klamm::model::{
     LeaderEpoch, Marker, Offset, Outcome, ProducerIdentity, Timestamp, TransactionVersion,
 };
 use klamm::record::{Batch, BatchBuilder, Codec, ProducerStamp};
-use klamm::storage::fs::{create_dir_durably, FaultyFs};
+use klamm::storage::fs::{FaultyFs, create_dir_durably};
 use klamm::storage::lease::Lease;
 use klamm::storage::log::{FirstBatch, Log, LogConfig, Shutdown};
 use klamm::storage::log_marker::LogLocation;

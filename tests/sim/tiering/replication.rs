@@ -1,8 +1,8 @@
 //! What the partition's actors do: appends, pushes, elections and deletions. A push arrives at once and is synced, since
 //! replication has its own simulator.
 
-use klamm::engine::metadata::remote::RemoteCommand;
 use klamm::engine::metadata::MetadataCommand;
+use klamm::engine::metadata::remote::RemoteCommand;
 use klamm::engine::replica::{Epochs, FollowerReplica, Push, PushOutcome, PushedBatch};
 use klamm::engine::tier::Recovery;
 use klamm::model::{LeaderEpoch, Offset};
@@ -14,7 +14,7 @@ use super::jobs::Request;
 use super::replica::Replica;
 use super::rules::Broken;
 use super::world::{View, World};
-use crate::metadata::{id, PARTITION};
+use crate::metadata::{PARTITION, id};
 
 impl World {
     pub fn produce(&mut self, node: usize) {

@@ -80,7 +80,7 @@ impl Store {
         }
         match records
             .iter()
-            .map(|it| it.0 .0)
+            .map(|it| it.0.0)
             .eq(manifest.start.0..manifest.end.0)
         {
             true => Ok(records),

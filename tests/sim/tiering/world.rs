@@ -17,8 +17,8 @@ use super::jobs::{Request, UPLOAD_INTERVAL_MS};
 use super::replica::Replica;
 use super::rules::Broken;
 use super::store::Store;
-use crate::metadata::{id, Metadata, PARTITION};
 use crate::NODES;
+use crate::metadata::{Metadata, PARTITION, id};
 
 /// Each takes a millisecond.
 const STEPS: usize = 1500;
@@ -158,7 +158,10 @@ impl World {
         let manifest = remote.manifest.map(|it| (it.purpose, it.start.0..it.end.0));
         format!(
             "leader {leader} in epoch {epoch} with {:?}, images and logs {logs:?}, tiered: {}, commit {} {manifest:?}, deleted to {}",
-            self.in_sync.keys(), config.tier.is_some(), remote.sequence, remote.deleted_to
+            self.in_sync.keys(),
+            config.tier.is_some(),
+            remote.sequence,
+            remote.deleted_to
         )
     }
 

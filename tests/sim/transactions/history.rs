@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use klamm::engine::transaction::{TransactionRecord, TransactionState, TransactionalId, EPOCH_MAX};
+use klamm::engine::transaction::{EPOCH_MAX, TransactionRecord, TransactionState, TransactionalId};
 use klamm::model::{Outcome, ProducerIdentity, TransactionVersion};
 
 use super::rules::Invariant;

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use klamm::engine::transaction::{
-    AddPartitions, ConnectionId, End, Init, Request, TransactionalId, EPOCH_MAX,
+    AddPartitions, ConnectionId, EPOCH_MAX, End, Init, Request, TransactionalId,
 };
 use klamm::model::{ErrorCode, Outcome, ProducerIdentity, TransactionVersion};
 
