@@ -13,6 +13,7 @@
 //! | [`security`] | certificates, users and logins |
 //! | [`http`] | a client of the HTTP listener |
 //! | [`connect`] | manages connectors and their topics and files, and starts Java's worker |
+//! | [`sql`] | runs `klamm sql` and its workers |
 //! | [`wire`], [`requests`], [`batches`] | a client that sees every byte |
 //! | [`raw_cluster`], [`raw_producer`] | that client for several nodes, and for transactions |
 //! | [`transaction_log`] | a partition with transactions, as its markers and its leader describe it |
@@ -51,6 +52,7 @@ pub mod rng;
 pub mod security;
 pub mod shapes;
 pub mod small_disks;
+pub mod sql;
 pub mod transaction_log;
 pub mod wait;
 pub mod wire;

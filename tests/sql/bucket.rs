@@ -1,9 +1,9 @@
 //! Queries with tiered storage and backups.
 
 use klamm_harness::eventually;
+use klamm_harness::sql::stop;
 
 use crate::server::{Server, numbers};
-use crate::user::stop;
 
 #[test]
 #[ignore = "needs `cargo build -p klamm-sql`"]

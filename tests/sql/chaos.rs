@@ -10,10 +10,10 @@ use std::time::{Duration, Instant};
 use klamm::client::Client;
 use klamm_harness::process::Process;
 use klamm_harness::rng::Rng;
+use klamm_harness::sql::{User, retry};
 use klamm_harness::{Cluster, NODES, env_number};
 
 use crate::server::{SETTINGS, await_ready, numbers, record, runtime, write};
-use crate::user::{User, retry};
 use Fault::*;
 
 const SECOND: Duration = Duration::from_secs(1);

@@ -1,9 +1,9 @@
 //! The life of a continuous query and of its workers.
 
+use klamm_harness::sql::{assert_mentions, retry, stop};
 use serde_json::json;
 
 use crate::server::{Server, numbers};
-use crate::user::{assert_mentions, retry, stop};
 
 #[test]
 #[ignore = "needs `cargo build -p klamm-sql`"]

@@ -1,9 +1,9 @@
 //! Records that a continuous query can't process.
 
+use klamm_harness::sql::assert_mentions;
 use serde_json::json;
 
 use crate::server::{Server, await_ready, numbers};
-use crate::user::assert_mentions;
 
 #[test]
 #[ignore = "needs `cargo build -p klamm-sql`"]

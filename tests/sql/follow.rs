@@ -3,8 +3,9 @@
 use std::io::{BufRead, BufReader};
 use std::process::Stdio;
 
+use klamm_harness::sql::{PATIENCE, klamm_sql};
+
 use crate::server::{Server, numbers, record};
-use crate::user::{PATIENCE, klamm_sql};
 
 #[test]
 #[ignore = "needs `cargo build -p klamm-sql`"]

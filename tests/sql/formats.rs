@@ -2,10 +2,10 @@
 
 use klamm::client::ProducerRecord;
 use klamm::record::Header;
+use klamm_harness::sql::assert_mentions;
 use serde_json::{Value, json};
 
 use crate::server::{Server, numbers, record};
-use crate::user::assert_mentions;
 
 pub fn avro(fields: Value) -> String {
     json!({"type": "record", "name": "Row", "fields": fields}).to_string()

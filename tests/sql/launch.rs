@@ -4,9 +4,8 @@ use std::os::unix::fs::symlink;
 use std::process::Command;
 
 use klamm_harness::binary;
+use klamm_harness::sql::Ended;
 use tempfile::TempDir;
-
-use crate::user::Ended;
 
 #[test]
 fn the_program_is_found_or_its_build_command_is_named() {

@@ -29,5 +29,4 @@ mod scans;
 mod scripts;
 mod server;
 mod shell;
-mod user;
 mod widening;

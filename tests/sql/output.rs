@@ -1,9 +1,9 @@
 //! Where statements come from, and how results are written. DuckDB reads the Parquet in `duckdb/compare.py`.
 
+use klamm_harness::sql::assert_mentions;
 use serde_json::json;
 
 use crate::server::{Server, numbers};
-use crate::user::assert_mentions;
 
 #[test]
 #[ignore = "needs `cargo build -p klamm-sql`"]

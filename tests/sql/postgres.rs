@@ -1,10 +1,10 @@
 //! Values mean the same in PostgreSQL, in each converter's records, in queries, and in a sink's table.
 
+use klamm_harness::sql::retry;
 use serde_json::{Value, json};
 
 use crate::postgresql::PostgreSql;
 use crate::server::Server;
-use crate::user::retry;
 
 const TABLE: &str = r"
     CREATE TABLE t (id int PRIMARY KEY, price numeric(10, 2), exact numeric, fee money, day date, clock time,

@@ -1,10 +1,10 @@
 //! Queries run with their user's rights.
 
 use klamm_harness::security::Certificates;
+use klamm_harness::sql::{User, assert_mentions};
 use serde_json::json;
 
 use crate::server::{Server, numbers};
-use crate::user::{User, assert_mentions};
 
 /// Whoever doesn't log in may do anything.
 pub fn secured(certificates: &Certificates) -> Server {

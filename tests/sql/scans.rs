@@ -2,9 +2,9 @@
 
 use klamm::client::ProducerConfig;
 use klamm::model::{Offset, Timestamp};
+use klamm_harness::sql::assert_mentions;
 
 use crate::server::{Server, numbers, record};
-use crate::user::assert_mentions;
 
 #[test]
 #[ignore = "needs `cargo build -p klamm-sql`"]

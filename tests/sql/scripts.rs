@@ -4,9 +4,9 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use klamm_harness::binary;
+use klamm_harness::sql::{Ended, klamm_sql};
 
 use crate::server::Server;
-use crate::user::{Ended, klamm_sql};
 
 pub fn file(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(path)

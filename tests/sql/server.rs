@@ -3,11 +3,10 @@
 use std::ops::Deref;
 
 use klamm::client::{Client, NewTopic, ProducerConfig, ProducerRecord};
+use klamm_harness::sql::User;
 use klamm_harness::{Node, eventually, http};
 use serde_json::Value;
 use tokio::runtime::{Builder, Runtime};
-
-use crate::user::User;
 
 pub const SETTINGS: &[(&str, &str)] = &[
     ("KLAMM__GROUPS__INITIAL_REBALANCE_DELAY_MS", "0"),

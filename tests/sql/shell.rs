@@ -4,10 +4,10 @@ use std::fs;
 use std::io::Write;
 use std::process::{Child, Stdio};
 
+use klamm_harness::sql::{User, retry};
 use tempfile::NamedTempFile;
 
 use crate::server::{Server, numbers};
-use crate::user::{User, retry};
 
 /// The line editor turns bracketed paste on when it begins to read keys.
 const READY: &str = "\x1b[?2004h";

@@ -1,9 +1,9 @@
 //! Running queries adapt to JSON that their sample didn't show.
 
+use klamm_harness::sql::assert_mentions;
 use serde_json::json;
 
 use crate::server::{Server, numbers};
-use crate::user::assert_mentions;
 
 #[test]
 #[ignore = "needs `cargo build -p klamm-sql`"]

@@ -18,9 +18,6 @@ mod records;
 mod schemas;
 mod server;
 mod transactions;
-#[allow(dead_code)]
-#[path = "../sql/user.rs"]
-mod user;
 mod writer;
 
 use fixture::{Ending, Fixture, Release};

@@ -2,11 +2,11 @@
 
 use klamm_harness::binary;
 use klamm_harness::process::Process;
+use klamm_harness::sql::{User, stop};
 use serde_json::json;
 
 use crate::fixture::Release;
 use crate::server::Server;
-use crate::user::{User, stop};
 
 /// The first release whose fixture must have queries.
 pub const SINCE: Release = Release(0, 4, 0);

@@ -1,10 +1,10 @@
 //! Continuous tables in the server's memory.
 
 use klamm::model::Offset;
+use klamm_harness::sql::{assert_mentions, retry};
 
 use super::Listener;
 use crate::server::Server;
-use crate::user::{assert_mentions, retry};
 
 const ALL: &str = "SELECT string_agg(item, '' ORDER BY item) FROM stock";
 

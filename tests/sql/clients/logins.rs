@@ -3,10 +3,10 @@
 use std::fs;
 
 use klamm_harness::security::Certificates;
+use klamm_harness::sql::{User, assert_mentions};
 
 use super::Listener;
 use crate::rights::{create_user, secured};
-use crate::user::{User, assert_mentions};
 
 fn password_of(user: &User) -> String {
     let profile = fs::read_to_string(user.home.path().join("profile/profile.toml")).unwrap();

@@ -6,10 +6,10 @@ mod logins;
 use std::process::Command;
 
 use klamm_harness::process::Process;
+use klamm_harness::sql::{Ended, User, assert_mentions, retry};
 
 use crate::scripts::file;
 use crate::server::Server;
-use crate::user::{Ended, User, assert_mentions, retry};
 
 /// A worker that listens for them.
 struct Listener {

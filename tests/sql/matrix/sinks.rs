@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use klamm_harness::Connect;
 use klamm_harness::node::free_address;
+use klamm_harness::sql::retry;
 use serde_json::{Value, json};
 
 use super::{Found, ROW, Topic};
 use crate::minio::Minio;
 use crate::postgresql::PostgreSql;
 use crate::server::Server;
-use crate::user::retry;
 
 /// Starts a sink for each converter, and waits until `read` finds two rows of each topic, which the field `topic` names.
 fn through_sinks(

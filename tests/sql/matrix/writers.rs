@@ -118,7 +118,7 @@ fn copy_with_confluent(server: &Server, from: &str, to: &str) {
     .stdin(File::open(server.home.path().join("hex")).unwrap())
     .output()
     .unwrap();
-    for line in crate::user::Ended(output).stdout().lines() {
+    for line in klamm_harness::sql::Ended(output).stdout().lines() {
         let value = PlainFormat::Hex
             .encode(line.split_once('\t').unwrap().1)
             .unwrap();

@@ -6,11 +6,12 @@ use std::process::{Command, Output};
 use std::time::{Duration, Instant};
 use std::{env, fs, thread};
 
-use klamm_harness::process::Process;
-use klamm_harness::{WAIT_MAX, binary};
 use rustix::process::Signal;
 use serde_json::Value;
 use tempfile::TempDir;
+
+use crate::process::Process;
+use crate::{WAIT_MAX, binary};
 
 /// A wait may span several rebalances and restorations, and each of its attempts starts a large program.
 pub const PATIENCE: Duration = WAIT_MAX.saturating_mul(3);
@@ -44,8 +45,8 @@ impl User {
         command
             .current_dir(&self.home)
             .env_clear()
-            .envs(env::var_os("PATH").map(|it| ("PATH", it)))
-            .envs(["HOME", "TMPDIR"].map(|it| (it, self.home.path())))
+            .envs(env::var_os("PATH").map(|path| ("PATH", path)))
+            .envs(["HOME", "TMPDIR"].map(|name| (name, self.home.path())))
             .envs(
                 profile
                     .exists()
@@ -204,7 +205,7 @@ impl Ended {
     pub fn objects(&self) -> Vec<Value> {
         self.stdout()
             .lines()
-            .map(|it| serde_json::from_str(it).expect(it))
+            .map(|line| serde_json::from_str(line).expect(line))
             .collect()
     }
 
