@@ -25,6 +25,8 @@ pub fn read<T: DeserializeOwned>(from: &mut dyn BufRead) -> Result<T, Error> {
 struct Input<'a> {
     scalars: rmp_serde::Deserializer<ReadReader<&'a mut dyn BufRead>>,
     depth: usize,
+    /// The latest name of a field or a variant. All names share its memory.
+    name: String,
 }
 
 impl<'a> Input<'a> {
@@ -32,7 +34,11 @@ impl<'a> Input<'a> {
         let mut scalars = rmp_serde::Deserializer::new(from);
         // It also skips the values of unknown fields, which may be nested.
         scalars.set_max_depth(DEPTH_MAX);
-        Input { scalars, depth: 0 }
+        Input {
+            scalars,
+            depth: 0,
+            name: String::new(),
+        }
     }
 
     /// The type of the next value, which stays unread.
@@ -106,7 +112,8 @@ impl<'de> Deserializer<'de> for &mut Input<'_> {
     }
 
     fn deserialize_identifier<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        visitor.visit_str(&String::deserialize(self)?)
+        String::deserialize_in_place(&mut self.scalars, &mut self.name)?;
+        visitor.visit_str(&self.name)
     }
 
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
