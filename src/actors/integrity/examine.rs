@@ -191,7 +191,7 @@ impl Examination {
                 log::error!(
                     "partition {name}: can't rebuild the corrupt log from another replica yet, \
                      so it is kept as it is: {}. Start the brokers of its other replicas, \
-                     or unregister those that are gone for good",
+                     or unregister the brokers that are gone for good",
                     damage.text
                 );
             }

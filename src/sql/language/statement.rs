@@ -54,7 +54,7 @@ pub enum Statement {
 pub enum Emit {
     /// The query reads the records that exist, and ends.
     Once,
-    /// The query goes on to follow its topics.
+    /// After the records that exist, the query waits for new records.
     Changes {
         /// The query ends after this many rows.
         limit: Option<usize>,
