@@ -6,7 +6,7 @@ use klamm::client::{Client, ProducerConfig, ProducerRecord, Resource};
 use klamm::model::BrokerId;
 use klamm::protocol::describe_configs::ConfigSource;
 use klamm_harness::history::{Copies, check};
-use klamm_harness::{Cluster, WAIT_MAX, eventually};
+use klamm_harness::{Cluster, Wait, eventually};
 use serde_json::json;
 
 use crate::RECORDS_BETWEEN;
@@ -50,14 +50,13 @@ async fn throttles(client: &Client, topic: &str) -> Vec<String> {
 
 /// Until just these are set, as every broker knows it.
 async fn await_throttles(client: &Client, topic: &str, expected: &[&str]) {
-    let begun = Instant::now();
+    let wait = Wait::begin();
     loop {
         let set = throttles(client, topic).await;
         if set == expected {
             return;
         }
-        assert!(begun.elapsed() < WAIT_MAX, "{set:?}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
+        wait.pause_async(format!("{set:?}")).await;
     }
 }
 

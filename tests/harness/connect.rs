@@ -16,6 +16,7 @@ use serde_json::{Value, json};
 use crate::node::free_address;
 use crate::process::Process;
 use crate::raw_producer::STATE_PARTITIONS;
+use crate::wait::retry;
 use crate::{Cluster, Node, WAIT_MAX, binary, http};
 
 pub const STRING_CONVERTER: &str = "org.apache.kafka.connect.storage.StringConverter";
@@ -99,7 +100,7 @@ impl Connect {
                 .filter_map(|node| http::request(*node, method, path, &body).ok());
             answers
                 .find(|(status, _)| *status != 503)
-                .ok_or("no node is available".into())
+                .ok_or("no node is available")
         });
         (status, serde_json::from_str(&text).unwrap_or(Value::Null))
     }
@@ -299,17 +300,5 @@ async fn read(
                 }
             }));
         }
-    }
-}
-
-/// Repeats the attempt until it succeeds. Panics with its last error after [`WAIT_MAX`].
-fn retry<T>(description: &str, mut attempt: impl FnMut() -> Result<T, String>) -> T {
-    let started = Instant::now();
-    loop {
-        match attempt() {
-            Ok(value) => return value,
-            Err(error) => assert!(started.elapsed() < WAIT_MAX, "{description}: {error}"),
-        }
-        std::thread::sleep(POLL_INTERVAL);
     }
 }

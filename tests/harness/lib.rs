@@ -61,7 +61,7 @@ pub use broker::{Broker, ENCODINGS, Setup};
 pub use cluster::{Cluster, EAGER_BALANCER, NODES};
 pub use connect::Connect;
 pub use node::Node;
-pub use wait::{WAIT_MAX, eventually, eventually_async};
+pub use wait::{WAIT_MAX, Wait, eventually, eventually_async};
 
 /// A number from the environment.
 pub fn env_number(name: &str, default: u64) -> u64 {

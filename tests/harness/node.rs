@@ -5,12 +5,11 @@ use std::ops::{Deref, DerefMut};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering};
-use std::time::{Duration, Instant};
 
 use klamm_model::PartitionId;
 use rustix::process::Signal;
 
-use crate::WAIT_MAX;
+use crate::Wait;
 use crate::binary;
 use crate::broker::Setup;
 use crate::log_files;
@@ -83,12 +82,11 @@ impl Node {
     }
 
     pub fn await_listening(&mut self) {
-        let deadline = Instant::now() + WAIT_MAX;
+        let wait = Wait::begin();
         for address in [&self.address, &self.kafka] {
             while TcpStream::connect(address).is_err() {
                 assert!(self.process.is_running(), "the broker has ended");
-                assert!(Instant::now() < deadline, "the broker doesn't listen");
-                std::thread::sleep(Duration::from_millis(10));
+                wait.pause("the broker doesn't listen");
             }
         }
     }

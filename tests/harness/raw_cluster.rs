@@ -3,16 +3,14 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
-use std::time::{Duration, Instant};
 
 use klamm_model::{BrokerId, ErrorCode};
 use klamm_protocol::metadata::MetadataRequestTopic;
 use klamm_protocol::{Api, find_coordinator, metadata};
 
+use crate::Cluster;
+use crate::wait::retry;
 use crate::wire::Wire;
-use crate::{Cluster, WAIT_MAX};
-
-const RETRY_DELAY: Duration = Duration::from_millis(10);
 
 /// The node that is in charge of a request.
 #[derive(Clone, Copy, Debug)]
@@ -49,7 +47,7 @@ impl RawCluster {
 
     /// Waits until a node has the role.
     pub fn find(&self, role: Role) -> BrokerId {
-        retry(role, || self.try_find(role))
+        retry(&format!("{role:?}"), || self.try_find(role))
     }
 
     /// Asks the nodes in turn, until one names a node for the role.
@@ -73,7 +71,7 @@ impl RawCluster {
         request: &A::Request,
         error_code: impl Fn(&A::Response) -> ErrorCode,
     ) -> A::Response {
-        retry(role, || {
+        retry(&format!("{role:?}"), || {
             let mut wire = Wire::kafka(self.address(self.try_find(role)?))?;
             wire.send_in::<A>(version, request)?;
             let response = wire.receive_in::<A>(version)?;
@@ -84,17 +82,6 @@ impl RawCluster {
                 _ => Ok(response),
             }
         })
-    }
-}
-
-fn retry<T>(role: Role, mut attempt: impl FnMut() -> io::Result<T>) -> T {
-    let begun = Instant::now();
-    loop {
-        match attempt() {
-            Ok(result) => return result,
-            Err(error) => assert!(begun.elapsed() < WAIT_MAX, "{role:?}: {error}"),
-        }
-        std::thread::sleep(RETRY_DELAY);
     }
 }
 

@@ -1,7 +1,7 @@
 //! A partition with transactions, as its markers and its leader describe it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use klamm_model::{ErrorCode, Isolation, Marker, Outcome};
 use klamm_protocol::fetch::{self, PartitionData};
@@ -9,10 +9,9 @@ use klamm_record::Batch;
 
 use crate::raw_cluster::{RawCluster, Role};
 use crate::requests::{fetch_request, only_partition};
-use crate::{WAIT_MAX, batches};
+use crate::{WAIT_MAX, Wait, batches};
 
 const FETCH_VERSION: i16 = 12;
-const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The offset and the value of each record.
 pub type Records = Vec<(i64, Vec<u8>)>;
@@ -57,17 +56,13 @@ impl RawCluster {
     }
 
     fn await_bounds(&self, topic: &str, partition: i32, hold: impl Fn(i64, i64) -> bool) -> i64 {
-        let begun = Instant::now();
+        let wait = Wait::begin();
         loop {
             let (stable, end) = self.bounds(topic, partition);
             if hold(stable, end) {
                 return stable;
             }
-            assert!(
-                begun.elapsed() < WAIT_MAX,
-                "a transaction hangs in {topic}-{partition}: the last stable offset is {stable}, the high watermark {end}"
-            );
-            std::thread::sleep(POLL_INTERVAL);
+            wait.pause(format!("a transaction hangs in {topic}-{partition}: the last stable offset is {stable} of {end}"));
         }
     }
 

@@ -22,7 +22,7 @@ use klamm::protocol::list_offsets::LATEST_TIMESTAMP;
 use klamm_harness::binary::klamm;
 use klamm_harness::process::Process;
 use klamm_harness::wire::Wire;
-use klamm_harness::{Node, WAIT_MAX, eventually};
+use klamm_harness::{Node, WAIT_MAX, Wait, eventually};
 use serde_json::Value;
 
 /// Few partitions for the coordinators, and a compaction that starts at once.
@@ -100,7 +100,7 @@ impl Mirror {
 
     /// Waits until all topics are mirrors, with their sources' starts and ends.
     fn await_copied(&self, running: &Process) {
-        let deadline = Instant::now() + WAIT_MAX;
+        let wait = Wait::begin();
         loop {
             let status = self.status();
             let is_equal = |it: &Value| {
@@ -113,8 +113,7 @@ impl Mirror {
             if has_no_problems && status["topics"].as_array().unwrap().iter().all(is_copied) {
                 return;
             }
-            assert!(Instant::now() < deadline, "{status:#}\n{}", running.log());
-            std::thread::sleep(Duration::from_millis(50));
+            wait.pause(format!("{status:#}\n{}", running.log()));
         }
     }
 

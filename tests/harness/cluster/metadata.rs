@@ -1,16 +1,12 @@
 //! Topics and brokers as a cluster's metadata have them, and waiting for their changes.
 
-use std::time::{Duration, Instant};
-
 use klamm_client::{Client, NewTopic, PartitionMetadata};
 use klamm_model::BrokerId;
 use klamm_protocol::describe_cluster::DescribeClusterBroker;
 use klamm_protocol::describe_quorum::DescribedPartition;
 
 use super::{Cluster, connect, index};
-use crate::{WAIT_MAX, eventually_async};
-
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
+use crate::{Wait, eventually_async};
 
 impl Cluster {
     /// Creates a topic with one partition, which has a replica on every node.
@@ -59,13 +55,12 @@ impl Cluster {
 
     /// The leader of a topic's first partition, once it has one.
     pub async fn leader(&self, client: &Client, topic: &str) -> BrokerId {
-        let begun = Instant::now();
+        let wait = Wait::begin();
         loop {
             if let Some(leader) = self.leader_of(client, topic, 0).await {
                 return leader;
             }
-            assert!(begun.elapsed() < WAIT_MAX, "{topic}-0 has no leader");
-            tokio::time::sleep(POLL_INTERVAL).await;
+            wait.pause_async(format!("{topic}-0 has no leader")).await;
         }
     }
 
@@ -82,14 +77,13 @@ impl Cluster {
 
     /// The active controller, once there is one.
     pub async fn controller(&self, client: &Client) -> BrokerId {
-        let begun = Instant::now();
+        let wait = Wait::begin();
         loop {
             let cluster = client.admin().describe_cluster().await.unwrap();
             if cluster.controller_id != BrokerId::NONE {
                 return cluster.controller_id;
             }
-            assert!(begun.elapsed() < WAIT_MAX, "no controller is active");
-            tokio::time::sleep(POLL_INTERVAL).await;
+            wait.pause_async("no controller is active").await;
         }
     }
 
@@ -129,7 +123,7 @@ impl Cluster {
 
     /// Waits until all nodes report the same partitions, and the condition holds for each.
     async fn await_partitions(&self, topic: &str, holds: impl Fn(&PartitionMetadata) -> bool) {
-        let start = Instant::now();
+        let wait = Wait::begin();
         loop {
             let mut reports = Vec::new();
             for node in &self.nodes {
@@ -143,8 +137,8 @@ impl Cluster {
             if agree && reports[0].as_ref().is_some_and(all_hold) {
                 return;
             }
-            assert!(start.elapsed() < WAIT_MAX, "the nodes report {reports:?}");
-            tokio::time::sleep(POLL_INTERVAL).await;
+            wait.pause_async(format!("the nodes report {reports:?}"))
+                .await;
         }
     }
 
@@ -202,13 +196,12 @@ async fn partitions(client: &Client, topic: &str) -> Option<Vec<PartitionMetadat
 
 /// Waits until the condition holds for the brokers that the client is told.
 async fn await_brokers(client: &Client, holds: impl Fn(&[DescribeClusterBroker]) -> bool) {
-    let start = Instant::now();
+    let wait = Wait::begin();
     loop {
         let known = client.admin().describe_cluster().await.unwrap().brokers;
         if holds(&known) {
             return;
         }
-        assert!(start.elapsed() < WAIT_MAX, "{known:?}");
-        tokio::time::sleep(POLL_INTERVAL).await;
+        wait.pause_async(format!("{known:?}")).await;
     }
 }
