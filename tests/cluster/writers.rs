@@ -1,7 +1,7 @@
 //! Writers that continue whatever happens to the nodes, and remember the outcome of each record.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::time::{Duration, Instant};
 
 use klamm::client::{ProducerConfig, ProducerRecord};
@@ -10,16 +10,9 @@ use klamm_harness::history::{Outcome, Sent};
 use klamm_harness::{Cluster, eventually_async};
 use tokio::task::JoinHandle;
 
-/// How many records are written at full speed after [`Writers::await_more`] has returned, when most tests cause a fault.
-const RECORDS_AT_FULL_SPEED: usize = 200;
-/// A writer's pause after each later record. At full speed, a test that only waits would take a core from the others.
-const PAUSE: Duration = Duration::from_millis(20);
-
 #[derive(Default)]
 struct Shared {
     stop: AtomicBool,
-    /// The writers pause once this many records are acknowledged.
-    pause_from: AtomicUsize,
     acknowledgements: Acknowledgements,
 }
 
@@ -58,9 +51,6 @@ impl Writers {
                         sends: 1,
                         outcome,
                     });
-                    if shared.acknowledgements.count() >= shared.pause_from.load(SeqCst) {
-                        tokio::time::sleep(PAUSE).await;
-                    }
                 }
                 sent
             }));
@@ -75,8 +65,6 @@ impl Writers {
     /// Waits until so many more records are acknowledged.
     pub async fn await_more(&self, records: usize) {
         let wanted = self.acknowledged() + records;
-        let pause_from = wanted + RECORDS_AT_FULL_SPEED;
-        self.shared.pause_from.store(pause_from, SeqCst);
         let has_more = || self.acknowledged() >= wanted;
         eventually_async("more records are acknowledged", has_more).await;
     }
