@@ -62,7 +62,10 @@ impl RawCluster {
             if hold(stable, end) {
                 return stable;
             }
-            wait.pause(format!("a transaction hangs in {topic}-{partition}: the last stable offset is {stable} of {end}"));
+            wait.pause(format!(
+                "a transaction hangs in {topic}-{partition}: the last stable offset is {stable}, \
+                 the high watermark {end}"
+            ));
         }
     }
 
