@@ -75,7 +75,10 @@ impl FromStr for Mechanism {
         let mut all = Mechanism::WITH_PASSWORD.into_iter();
         all.find(|it| it.name().eq_ignore_ascii_case(name))
             .ok_or_else(|| {
-                format!("{name:?} is not a supported mechanism: choose from SCRAM-SHA-256, SCRAM-SHA-512, PLAIN")
+                format!(
+                    "{name:?} is not a supported mechanism: choose from SCRAM-SHA-256, \
+                     SCRAM-SHA-512, PLAIN"
+                )
             })
     }
 }

@@ -217,7 +217,8 @@ fn with_nohup_the_command_and_its_broker_survive_a_hangup() {
 fn nothing_starts_if_the_parent_has_already_exited() {
     let sandbox = Sandbox::new();
     let output = sandbox.run(
-        r#"setsid sh -c '(while kill -0 $$; do sleep 0.01; done; exec "$KLAMM" dev -- true) &'; true"#,
+        r#"setsid sh -c '(while kill -0 $$; do sleep 0.01; done
+                         exec "$KLAMM" dev -- true) &'; true"#,
     );
     assert!(stderr(&output).contains("its parent process has exited"));
     eventually("all is gone", || sandbox.is_clean());

@@ -81,7 +81,13 @@ fn await_next_snapshot(connect: &Connect) {
 
 /// Commits a transaction with many changes, and waits until a part of it is in the topic.
 fn await_large_transaction(server: &PostgreSql, connect: &Connect) {
-    let xid: u64 = server.sql("BEGIN; LOCK items; UPDATE items SET version = version + 1 WHERE id > 28000; SELECT txid_current(); COMMIT").parse().unwrap();
+    let xid: u64 = server
+        .sql(
+            "BEGIN; LOCK items; UPDATE items SET version = version + 1 WHERE id > 28000; SELECT \
+             txid_current(); COMMIT",
+        )
+        .parse()
+        .unwrap();
     await_offset(connect, |it| it["txId"].as_u64() >= Some(xid));
 }
 

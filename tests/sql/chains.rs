@@ -50,8 +50,8 @@ fn a_stream_is_not_idle_while_its_query_is_behind() {
     send_hours(&server, 1);
     server.run(&format!(
         "CREATE STREAM chained WITH (grace = '0s', idle_timeout = '1 second') AS {COUNTS};
-         CREATE STREAM clock WITH (grace = '0s', idle_timeout = '3 seconds') AS SELECT count(*) AS \
-         c FROM t GROUP BY tumble(n, '1s')"
+         CREATE STREAM clock WITH (grace = '0s', idle_timeout = '3 seconds') AS \
+         SELECT count(*) AS c FROM t GROUP BY tumble(n, '1s')"
     ));
     // Its last window closes well after the other query's timeout.
     server.await_rows("SELECT c FROM clock", &["2"; 3]);
@@ -73,10 +73,10 @@ fn a_stream_is_not_idle_while_its_paused_query_holds_rows_back() {
     server.await_rows("SELECT count(*) > 0 FROM slim", &["true"]);
     server.run(
         "PAUSE QUERY slim; ALTER QUERY slim SET (idle_timeout = '1s');
-         CREATE STREAM chained WITH (grace = '0s', idle_timeout = '1s') AS SELECT count(*) AS c \
-         FROM slim GROUP BY tumble(n, '1s');
-         CREATE STREAM clock WITH (grace = '0s', idle_timeout = '6s') AS SELECT count(*) AS c FROM \
-         t GROUP BY tumble(n, '1s')",
+         CREATE STREAM chained WITH (grace = '0s', idle_timeout = '1s') AS \
+         SELECT count(*) AS c FROM slim GROUP BY tumble(n, '1s');
+         CREATE STREAM clock WITH (grace = '0s', idle_timeout = '6s') AS \
+         SELECT count(*) AS c FROM t GROUP BY tumble(n, '1s')",
     );
     server.await_rows("SELECT sum(c) FROM clock", &["3"]);
     server.run("RESUME QUERY slim");

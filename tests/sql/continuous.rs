@@ -76,8 +76,8 @@ fn results_are_ordinary_topics_that_other_queries_read() {
     server.create("t", 1);
     server.run(
         "CREATE STREAM doubled AS SELECT 2 * n AS n FROM t AS t (n BIGINT) WHERE n > 0;
-         CREATE TABLE singles WITH (partitions = 2) AS SELECT n, count(*) AS c FROM doubled GROUP \
-         BY n HAVING count(*) = 1;
+         CREATE TABLE singles WITH (partitions = 2) AS \
+         SELECT n, count(*) AS c FROM doubled GROUP BY n HAVING count(*) = 1;
          CREATE TABLE largest AS SELECT max(n) AS n FROM singles",
     );
     let _worker = server.worker("state");

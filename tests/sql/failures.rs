@@ -10,7 +10,10 @@ use crate::server::{Server, await_ready, numbers};
 fn a_malformed_record_fails_the_query_until_it_has_dead_letters() {
     let server = Server::start();
     server.fill("t", &numbers([1, 2]));
-    server.run("CREATE STREAM shares AS SELECT 60 / n AS share FROM t; CREATE STREAM texts AS SELECT _value AS text FROM t");
+    server.run(
+        "CREATE STREAM shares AS SELECT 60 / n AS share FROM t; CREATE STREAM texts AS SELECT \
+         _value AS text FROM t",
+    );
     let bad = ["not JSON", r#"{"n":"three"}"#, r#"{"n":0}"#];
     server.send("t", &bad);
     let _worker = server.worker("state");
@@ -44,7 +47,10 @@ fn a_malformed_record_fails_the_query_until_it_has_dead_letters() {
 fn a_key_that_is_too_long_is_a_dead_letter() {
     let server = Server::start();
     server.fill("t", &["a", &"b".repeat(70_000), "a"]);
-    server.run("CREATE TABLE counts WITH (dead_letters = 'dead') AS SELECT _value AS k, count(*) AS c FROM t GROUP BY k");
+    server.run(
+        "CREATE TABLE counts WITH (dead_letters = 'dead') AS SELECT _value AS k, count(*) AS c \
+         FROM t GROUP BY k",
+    );
     let _worker = server.worker("state");
     server.await_rows("SELECT k, c FROM counts", &["a,2"]);
     server.await_rows("SELECT count(*) FROM dead", &["1"]);

@@ -27,7 +27,10 @@ fn a_stream_keeps_keys_with_a_schema_and_tombstones() {
             .value(br#"{"n":3}"#)
             .headers(&id_in_header),
     ]);
-    server.run("CREATE STREAM copied AS SELECT * FROM t; CREATE STREAM filtered AS SELECT * FROM t WHERE _key <> '7'");
+    server.run(
+        "CREATE STREAM copied AS SELECT * FROM t; CREATE STREAM filtered AS SELECT * FROM t WHERE \
+         _key <> '7'",
+    );
     let _worker = server.worker("state");
     for topic in ["copied", "filtered"] {
         server.await_rows(&format!("SELECT count(*) FROM {topic}"), &["4"]);
@@ -53,10 +56,14 @@ fn kafkas_serdes_and_message_pack_are_filtered_and_joined() {
     ]);
     let counts = "records(counts, key => 'long', value => 'LONG') c";
     let join = format!(
-        "SELECT name, c._value + 1 AS n FROM {counts} JOIN records(users, value => 'messagepack') u ON c._key = u.id"
+        "SELECT name, c._value + 1 AS n FROM {counts} JOIN records(users, value => 'messagepack') \
+         u ON c._key = u.id"
     );
     assert_eq!(server.rows(&join), ["Ana,8"]);
-    server.run(&format!("CREATE STREAM joined AS {join}; CREATE STREAM large AS SELECT _key, _value AS n FROM {counts} WHERE _key > 99"));
+    server.run(&format!(
+        "CREATE STREAM joined AS {join}; CREATE STREAM large AS SELECT _key, _value AS n FROM \
+         {counts} WHERE _key > 99"
+    ));
     let _worker = server.worker("state");
     server.await_rows("SELECT * FROM joined", &["Ana,8"]);
     server.await_rows(

@@ -139,7 +139,10 @@ fn turning_tiering_off_deletes_the_remote_records_for_good() {
         let object = bucket.objects(&topic, ".data").remove(0);
         topic.write_recent(10..20);
         topic.await_uploaded();
-        brokers.run("topic alter events -c remote.storage.enable=false -c remote.log.delete.on.disable=true");
+        brokers.run(
+            "topic alter events -c remote.storage.enable=false -c \
+             remote.log.delete.on.disable=true",
+        );
         topic.assert_has(10..20);
         assert_eq!(topic.offset(LAST_UPLOADED), -1);
         poll(|| bucket.files(), |it| !it.contains(&object));

@@ -118,6 +118,10 @@ fn shorter_than<'a>(
 ) -> Option<(BrokerId, String)> {
     in_sync.find_map(|(broker, scan)| {
         let end = scan.end.filter(|end| *end < committed)?;
-        Some((*broker, format!("the log of broker {broker} ends at offset {end}, but records up to {committed} are committed")))
+        let reason = format!(
+            "the log of broker {broker} ends at offset {end}, but records up to {committed} are \
+             committed"
+        );
+        Some((*broker, reason))
     })
 }

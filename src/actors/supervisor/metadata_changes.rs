@@ -78,7 +78,8 @@ impl Supervisor {
             if let Err(refusal) = given_up {
                 let name = supervisor.name(id);
                 log::warn!(
-                    "partition {name}: can't rebuild the corrupt log from another replica: {refusal}"
+                    "partition {name}: can't rebuild the corrupt log from another replica: \
+                     {refusal}"
                 );
                 let effect = supervisor.core.give_up_refused(id);
                 supervisor.carry_out(effect, None, context);

@@ -48,8 +48,12 @@ impl Tiers {
             return Ok(());
         }
         let since = off_since.get_or_insert_with(|| {
-log::warn!("no node has remote.backup_key_file any more, so the backup will be deleted after remote.delete_delay_ms");
-Instant::now() });
+            log::warn!(
+                "no node has remote.backup_key_file any more, so the backup will be deleted after \
+                 remote.delete_delay_ms"
+            );
+            Instant::now()
+        });
         if self.is_active_controller()
             && since.elapsed().as_millis() >= self.node.config.delete_delay_ms.into()
         {

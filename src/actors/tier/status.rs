@@ -162,7 +162,11 @@ impl Tiers {
             && !remote.has_backups()
             && remote.snapshot.is_some()
         {
-            problems.push("without remote.backup_key_file, the backup will be deleted after remote.delete_delay_ms".into());
+            problems.push(
+                "without remote.backup_key_file, the backup will be deleted after \
+                 remote.delete_delay_ms"
+                    .into(),
+            );
         }
         if let (Err(refusal), false) = (self.reader(), partitions.is_empty()) {
             problems.push(refusal.message.to_string());

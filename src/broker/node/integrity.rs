@@ -40,7 +40,8 @@ pub fn watch_directory(data_dir: &DataDir, services: &Services) -> io::Result<()
     services.start("data_dir_watch", OnFailure::Restart, async move || {
         await_replacement(&lock, original).await.map(|()| {
             log::error!(
-                "{} was removed or replaced, so the data directory is no longer this broker's: exiting",
+                "{} was removed or replaced, so the data directory is no longer this broker's: \
+                 exiting",
                 lock.display()
             );
             process::exit(1);

@@ -95,10 +95,15 @@ pub fn authentication(config: &Config) -> Result<AuthenticationSettings, NodeErr
 /// ends once it has any security, because an open listener is then probably an oversight.
 fn check_open_listeners(config: &Config) -> Result<(), ConfigError> {
     config.check_open_listeners().or_else(|error| {
-        if config.has_security() || !DataDir::predates_authentication(&RealFs, &config.node.data_dir) {
+        if config.has_security()
+            || !DataDir::predates_authentication(&RealFs, &config.node.data_dir)
+        {
             return Err(error);
         }
-        log::warn!("{error}. This broker starts without it, since an earlier build has created its data directory");
+        log::warn!(
+            "{error}. This broker starts without it, since an earlier build has created its data \
+             directory"
+        );
         Ok(())
     })
 }

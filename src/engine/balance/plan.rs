@@ -124,14 +124,19 @@ pub enum Hindrance {
 impl fmt::Display for Hindrance {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Hindrance::NoRoom(broker) => write!(f, "the disk of broker {broker} is too full (cluster.balance_disk_percent_max)"),
+            Hindrance::NoRoom(broker) => write!(
+                f,
+                "the disk of broker {broker} is too full (cluster.balance_disk_percent_max)"
+            ),
             Hindrance::Unsettled(broker, count) => write!(
                 f,
-                "broker {broker} has {} that moved within the last hour, or can't move while out of sync",
+                "broker {broker} has {} that moved within the last hour, or can't move while out \
+                 of sync",
                 plural(*count, "partition")
             ),
             Hindrance::NoUsefulMove => f.write_str(
-                "any move would be too large, put two replicas into one rack, or make something else uneven",
+                "any move would be too large, put two replicas into one rack, or make something \
+                 else uneven",
             ),
         }
     }

@@ -252,7 +252,8 @@ impl<'f> Decoder<'f> {
                 self.unknown_tags_left =
                     self.unknown_tags_left.checked_sub(1).ok_or_else(|| {
                         DecodeError::new(format_args!(
-                            "the message has more than {UNKNOWN_TAGGED_FIELDS_MAX} unknown tagged fields"
+                            "the message has more than {UNKNOWN_TAGGED_FIELDS_MAX} unknown tagged \
+                             fields"
                         ))
                     })?;
                 self.at = field_end;

@@ -124,7 +124,11 @@ impl Backend {
         match answer {
             Answer::Rows(mut rows) => {
                 if rows.are_endless && self.variables.get("application_name")?.1 == "psql" {
-                    rows.notices.push("psql shows rows only when a query ends: use EMIT CHANGES LIMIT 10, or klamm sql".into());
+                    rows.notices.push(
+                        "psql shows rows only when a query ends: use EMIT CHANGES LIMIT 10, or \
+                         klamm sql"
+                            .into(),
+                    );
                 }
                 Ok(Some(rows))
             }

@@ -21,7 +21,13 @@ impl Catalog {
             .ok()
             .filter(|it| it.kind == Kind::Stream && it.options.target.is_none())
             .cloned();
-        let stream = stream.with_context(|| format!("INSERT INTO … SELECT needs a stream that you have made with CREATE STREAM, and {} is none", target.topic))?;
+        let stream = stream.with_context(|| {
+            format!(
+                "INSERT INTO … SELECT needs a stream that you have made with CREATE STREAM, and \
+                 {} is none",
+                target.topic
+            )
+        })?;
         ensure!(
             options.format.is_none() && options.key.is_none() && options.partitions.is_none(),
             "the stream decides on the format, the key and the partitions"

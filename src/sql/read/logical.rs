@@ -83,8 +83,12 @@ pub fn convert(value: Option<Typed>, column: &Type) -> Converted<Value<'static>>
             .map(|it| it.div_euclid(micros.per_day())),
         _ => None,
     };
-    cell.map(Value::Integer)
-        .ok_or_else(|| Fault::new(format!("it is invalid, infinite or out of range for {column}; as TEXT, the column has what is stored")))
+    cell.map(Value::Integer).ok_or_else(|| {
+        Fault::new(format!(
+            "it is invalid, infinite or out of range for {column}; as TEXT, the column has what \
+             is stored"
+        ))
+    })
 }
 
 fn decimal(number: &Decimal, column: &Type) -> Converted<Value<'static>> {

@@ -191,7 +191,11 @@ impl Session {
             slices.iter().any(Slice::is_empty) && !slices.iter().all(Slice::is_empty)
         };
         if let Some((topic, _)) = snapshots.iter().find(|(_, it)| waits && is_uneven(it)) {
-            messages.push(format!("{topic} has empty partitions, so windows stay open until a current record arrives. To close them anyway: ALTER QUERY {name} SET (idle_timeout = '10 seconds')"));
+            messages.push(format!(
+                "{topic} has empty partitions, so windows stay open until a current record \
+                 arrives. To close them anyway: ALTER QUERY {name} SET (idle_timeout = '10 \
+                 seconds')"
+            ));
         }
         Ok(messages)
     }

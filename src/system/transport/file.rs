@@ -155,7 +155,10 @@ impl TlsFile {
         let chain = self.certificates()?;
         let signing_key = crypto_provider().key_provider.load_private_key(key.key()?);
         let signing_key = signing_key.map_err(|_| {
-            key.error("its key must be RSA with 2,048 to 8,192 bits, ECDSA with P-256, P-384 or P-521, or Ed25519")
+            key.error(
+                "its key must be RSA with 2,048 to 8,192 bits, ECDSA with P-256, P-384 or P-521, \
+                 or Ed25519",
+            )
         })?;
         let pair = CertifiedKey::new(chain, signing_key);
         let matched = match Version1::parse(&pair.cert[0]) {

@@ -283,8 +283,9 @@ async fn produce(
         &client,
         || answered_of(&producer, queued.get()),
         async {
+            let settings = (args, encoding, &placement);
             let sent = tokio::select! {
-                sent = send_all((args, encoding, &placement), send, &limit, &mut chunks, &progress) => sent,
+                sent = send_all(settings, send, &limit, &mut chunks, &progress) => sent,
                 _ = tokio::signal::ctrl_c() => Err(CliError::Interrupted),
             };
             let flushed = tokio::select! {

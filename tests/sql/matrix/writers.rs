@@ -129,23 +129,32 @@ fn copy_with_confluent(server: &Server, from: &str, to: &str) {
 /// With Kafka Connect's own types for times. `postgres.rs` has Debezium's.
 fn from_postgres(server: &Server, database: &PostgreSql) -> Vec<Topic> {
     database.sql(&format!(
-        "CREATE TABLE t (id int PRIMARY KEY, big bigint, price numeric(10, 2), due date, placed \
-         timestamp(3), ratio float8,
-            is_paid boolean, name text);
+        "CREATE TABLE t (id int PRIMARY KEY, big bigint, price numeric(10, 2), due date,
+            placed timestamp(3), ratio float8, is_paid boolean, name text);
         INSERT INTO t VALUES ('{}')",
         ROW.map(|it| it.1).join("', '")
     ));
-    let topics = ["JsonConverter", "AvroConverter", "JsonSchemaConverter", "ProtobufConverter"].map(|converter| {
+    let converters = [
+        "JsonConverter",
+        "AvroConverter",
+        "JsonSchemaConverter",
+        "ProtobufConverter",
+    ];
+    let topics = converters.map(|converter| {
         let mut settings = json!({
             "value.converter": converter, "time.precision.mode": "connect",
-            "transforms": "row", "transforms.row.type": "io.debezium.transforms.ExtractNewRecordState",
+            "transforms": "row",
+            "transforms.row.type": "io.debezium.transforms.ExtractNewRecordState",
         });
         if converter == "JsonSchemaConverter" {
             settings["value.converter.object.additional.properties"] = json!("false");
         }
         let prefix = converter.to_lowercase();
         start_source(server, database, &prefix, settings);
-        Topic { name: format!("{prefix}.public.t"), converter }
+        Topic {
+            name: format!("{prefix}.public.t"),
+            converter,
+        }
     });
     let await_records = |count| {
         topics

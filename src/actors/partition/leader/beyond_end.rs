@@ -46,7 +46,8 @@ impl PartitionLeader {
                 Ok(_) if is_same => leader.beyond_end.confirmed(question),
                 Ok(_) => {}
                 Err(refusal) => log::info!(
-                    "partition {}: can't confirm leadership for a read beyond the end of the log: {refusal}",
+                    "partition {}: can't confirm leadership for a read beyond the end of the log: \
+                     {refusal}",
                     leader.status.name()
                 ),
             }

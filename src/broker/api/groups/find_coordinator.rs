@@ -36,7 +36,8 @@ pub async fn answer(context: &ApiContext, request: Request, session: &Session) -
         let topic = right.and_then(|()| topic.clone());
         let found = topic.and_then(|topic| find(context, session, &lost, topic, &key));
         found.unwrap_or_else(|refusal| {
-            with_error!(refusal, Coordinator, key: key, node_id: BrokerId::NONE, port: -1)
+            let no_node = BrokerId::NONE;
+            with_error!(refusal, Coordinator, key: key, node_id: no_node, port: -1)
         })
     };
     let keys = request.coordinator_keys.into_iter();

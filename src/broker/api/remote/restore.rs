@@ -9,8 +9,12 @@ use klamm_security::audit::{ChangeEvent, text};
 
 pub async fn answer(replicas: &Replicas, request: Request, session: &Session) -> Response {
     let audited = session.guard.begin_changes(|| {
-        let [cluster, topic, new_name] = [&request.cluster_id, &request.topic, &request.new_name].map(|it| it.as_deref().map(text));
-        [ChangeEvent::new("restore", json!({ "cluster": cluster, "topic": topic, "new_name": new_name, "until": request.until }))]
+        let [cluster, topic, new_name] = [&request.cluster_id, &request.topic, &request.new_name]
+            .map(|it| it.as_deref().map(text));
+        let details = json!({
+            "cluster": cluster, "topic": topic, "new_name": new_name, "until": request.until,
+        });
+        [ChangeEvent::new("restore", details)]
     });
     let mut audited = audited.saved().await;
     let restored = replicas.tiers.restore(request).await;

@@ -135,9 +135,13 @@ impl Member {
                 (self.requests.committer.clone(), self.session_timeout());
             self.commits.spawn(async move {
                 let offsets = revocation_ack.offsets;
-                let committed = committer.commit(revocation_ack.epoch, commit_timeout, |_| Ok(offsets.clone()));
+                let epoch = revocation_ack.epoch;
+                let committed = committer.commit(epoch, commit_timeout, |_| Ok(offsets.clone()));
                 if let Err(error) = committed.await {
-                    log::warn!("can't commit the offsets of revoked partitions; their records will be read again: {error}");
+                    log::warn!(
+                        "can't commit the offsets of revoked partitions; their records will be \
+                         read again: {error}"
+                    );
                 }
                 Some(revocation_ack.request_id)
             });

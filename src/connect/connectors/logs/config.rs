@@ -20,8 +20,10 @@ pub const BATCH_SIZE: Key = Key::integer(
 .default("2000");
 pub const ENCODING: Key = Key::string(
     "encoding",
-    "The encoding of files without a byte order mark, such as utf-8, latin1, utf-16le or shift_jis.",
-).default("utf-8");
+    "The encoding of files without a byte order mark, such as utf-8, latin1, utf-16le or \
+     shift_jis.",
+)
+.default("utf-8");
 pub const INVALID_BYTES: Key = Key::choice(
     "invalid.bytes",
     &["fail", "replace"],

@@ -163,9 +163,10 @@ fn field_text<'a>(value: &'a Value, name: &str) -> Result<Cow<'a, str>> {
             .map(|it| it.to_string().into())
             .ok_or_else(|| {
                 Error::data(format!(
-                "the field {name:?} is {}, but a directory needs a string, an integer or a boolean",
-                other.description()
-            ))
+                    "the field {name:?} is {}, but a directory needs a string, an integer or a \
+                     boolean",
+                    other.description()
+                ))
             }),
     }
 }

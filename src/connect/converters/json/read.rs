@@ -123,8 +123,14 @@ impl<'a> Reader<'a> {
         let value = self.null(schema, self.nulls)?;
         if schema.is_optional() && !value.is_null() {
             self.losses.report(match self.has_json_schema {
-                true => "null is read as its field's default; see the converter's ignore.default.for.nullables",
-                false => "null is read as its field's default; see the converter's replace.null.with.default",
+                true => {
+                    "null is read as its field's default; see the converter's \
+                     ignore.default.for.nullables"
+                }
+                false => {
+                    "null is read as its field's default; see the converter's \
+                     replace.null.with.default"
+                }
             });
         }
         Ok(value)

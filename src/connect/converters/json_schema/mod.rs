@@ -122,7 +122,10 @@ impl Mapping for Options {
 
     fn generate(&self, schema: Option<&Schema>) -> Converted<Registered> {
         let schema = schema.ok_or_else(|| {
-            Fault::new("data without a schema needs auto.register.schemas=false and use.latest.version=true")
+            Fault::new(
+                "data without a schema needs auto.register.schemas=false and \
+                 use.latest.version=true",
+            )
         })?;
         generate::generate(schema, *self).map(Registered::Json)
     }

@@ -41,6 +41,7 @@ pub static COMMON: Plugin = Plugin::new(
     ],
 );
 
+#[rustfmt::skip]
 pub static SOURCE: Plugin = Plugin::new(
     "a source",
     &[

@@ -131,10 +131,16 @@ impl Providers {
 
     fn read(&self, path: &Path) -> Result<Vec<u8>, String> {
         let shown = path.display();
-        let place = self.files.locate(path, Access::Read).map_err(|error| match error.kind() {
-            ErrorKind::Fatal => format!("{shown} isn't in a directory for secrets; see connect.secret_directories in the node's config"),
-            _ => error.to_string(),
-        })?;
+        let place = self
+            .files
+            .locate(path, Access::Read)
+            .map_err(|error| match error.kind() {
+                ErrorKind::Fatal => format!(
+                    "{shown} isn't in a directory for secrets; see connect.secret_directories in \
+                     the node's config"
+                ),
+                _ => error.to_string(),
+            })?;
         let mut bytes = Vec::new();
         let size = place
             .open()

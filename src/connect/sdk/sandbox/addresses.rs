@@ -152,7 +152,10 @@ impl FromStr for AddressRule {
             })
         };
         without_port.or_else(with_port).ok_or_else(|| {
-            format!("{text:?} must be *, a name, *.domain, an IP address or a network, with an optional :port")
+            format!(
+                "{text:?} must be *, a name, *.domain, an IP address or a network, with an \
+                 optional :port"
+            )
         })
     }
 }

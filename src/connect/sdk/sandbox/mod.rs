@@ -91,7 +91,12 @@ impl Sandbox {
     /// The node's credentials, if it allows them for this bucket.
     pub fn s3_account(&self, bucket: &str) -> Result<Arc<dyn S3Account>> {
         let allowed = self.s3_account.clone().filter(|it| it.allows(bucket));
-        allowed.ok_or_else(|| Error::fatal(format!("the node's credentials aren't allowed for {bucket}; see connect.s3_buckets in the node's config")))
+        allowed.ok_or_else(|| {
+            Error::fatal(format!(
+                "the node's credentials aren't allowed for {bucket}; see connect.s3_buckets in \
+                 the node's config"
+            ))
+        })
     }
 
     /// Finds a file or directory, which needn't exist, in the allowed directories.

@@ -27,7 +27,12 @@ pub struct Cast;
 
 impl Cast {
     pub const KEYS: &[Key] = &[
-        Key::list("spec", "Fields with their new types, such as id:int64,price:string, or one type for the whole.").required(),
+        Key::list(
+            "spec",
+            "Fields with their new types, such as id:int64,price:string, or one type for the \
+             whole.",
+        )
+        .required(),
         Nulls::KEY,
     ];
 

@@ -17,7 +17,8 @@ impl ExtractField {
         Key::choice(
             "field.syntax.version",
             &["V1", "V2"],
-            "With V2, dots lead into nested fields, and backticks enclose a name that contains dots.",
+            "With V2, dots lead into nested fields, and backticks enclose a name that contains \
+             dots.",
         )
         .default("V1"),
         Nulls::KEY,

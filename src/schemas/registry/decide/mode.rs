@@ -138,7 +138,8 @@ fn parse_mode(name: &str) -> Result<Mode, ApiError> {
     Mode::from_name(name).ok_or_else(|| {
         ApiError::new(
             42204,
-            "Invalid mode. Valid values are READWRITE, READONLY, READONLY_OVERRIDE, IMPORT and FORWARD.",
+            "Invalid mode. Valid values are READWRITE, READONLY, READONLY_OVERRIDE, IMPORT and \
+             FORWARD.",
         )
     })
 }

@@ -35,9 +35,10 @@ async fn check_dispensable(admin: &Admin, broker: BrokerId) -> Result<(), CliErr
     let mut reasons = Vec::new();
     let voters = admin.describe_quorum().await?.current_voters;
     if voters.iter().any(|voter| voter.replica_id == broker) {
-        reasons.push(
-            format!("is a voter, and would still count toward the majority (use `klamm cluster remove {broker}`)"),
-        );
+        reasons.push(format!(
+            "is a voter, and would still count toward the majority (use `klamm cluster remove \
+             {broker}`)"
+        ));
     }
     let topics = admin.newest_topics().await?;
     let all = topics.iter().flat_map(|topic| &topic.partitions);

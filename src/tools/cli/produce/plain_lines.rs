@@ -97,11 +97,19 @@ impl Invisibles {
             }
         }
         if self.lines == 1 && has_other_line_ends(&line) {
-            self.warn(r"contains carriage returns, but only a newline ends a record; convert them with tr '\r' '\n'");
+            self.warn(
+                "contains carriage returns, but only a newline ends a record; \
+                 convert them with tr '\\r' '\\n'",
+            );
         } else if line.ends_with(b"\r") {
             match self.returns {
                 Treatment::Remove => line.truncate(line.len() - 1),
-                Treatment::Warn => self.returns = self.warn(r"ends with a carriage return (\r), which stays in the value; --text removes it"),
+                Treatment::Warn => {
+                    self.returns = self.warn(
+                        "ends with a carriage return (\\r), which stays in the value; \
+                         --text removes it",
+                    )
+                }
                 Treatment::Keep => {}
             }
         }

@@ -40,7 +40,10 @@ impl KeySeparator {
         }
         self.warning.call_once(|| {
             let separator = &self.literal;
-            warn(&format!("a line lacks the key separator '{separator}'; such lines become records without a key"));
+            warn(&format!(
+                "a line lacks the key separator '{separator}'; such lines become records without \
+                 a key"
+            ));
         });
         (None, line)
     }

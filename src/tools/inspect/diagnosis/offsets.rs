@@ -68,9 +68,15 @@ impl Evidence<'_> {
         }));
         (!lines.is_empty()).then(|| Diagnosis {
             cause: Cause::OffsetOutOfRange,
-            summary: format!("The committed offset is outside the log in {}.", plural(lines.len(), "partition")),
+            summary: format!(
+                "The committed offset is outside the log in {}.",
+                plural(lines.len(), "partition")
+            ),
             evidence: first_lines(lines),
-            remedy: Some("Its consumers continue where auto.offset.reset says. `klamm group reset` lets you choose."),
+            remedy: Some(
+                "Its consumers continue where auto.offset.reset says. `klamm group reset` lets \
+                 you choose.",
+            ),
         })
     }
 

@@ -64,7 +64,10 @@ impl Sink for HttpSink {
             .to_lowercase()
             .starts_with("http:");
         if is_plain && settings.text("ssl.enabled") == "true" {
-            context.warn("ssl.enabled is true, but requests aren't encrypted, since http.api.url begins with http://");
+            context.warn(
+                "ssl.enabled is true, but requests aren't encrypted, since http.api.url \
+                 begins with http://",
+            );
         }
         Ok(HttpSink::new(settings, context)?)
     }

@@ -31,6 +31,7 @@ use server::Server;
 pub static SOURCE: Connector =
     Connector::source::<HttpSource>(Plugin::new("klamm.HttpSource", KEYS)).local();
 
+#[rustfmt::skip]
 const KEYS: &[Key] = &[
     Key::string("topic", "The topic to write to.").required(),
     Key::string("listen", "The IP address and port to listen on.").default("127.0.0.1:8080"),

@@ -119,7 +119,8 @@ impl Tail {
         let old = self.files[&id].cursor.clone();
         if (1..UNMISTAKABLE_BYTES).contains(&old.position) {
             self.problems.warn(format!(
-                "{} was replaced by a file that begins with the same {} bytes, so these aren't read again",
+                "{} was replaced by a file that begins with the same {} bytes, so these aren't \
+                 read again",
                 candidate.path, old.position
             ));
         }

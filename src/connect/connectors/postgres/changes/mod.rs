@@ -353,7 +353,10 @@ fn stored_offset(server: &Server, offsets: SourceOffsets) -> Result<Option<Store
     };
     let stored = Stored::parse(offset)?;
     if stored == Stored::AbandonedSnapshot {
-        server.context.warn("Debezium didn't finish its snapshot, so the rows that it has written will be written again");
+        server.context.warn(
+            "Debezium didn't finish its snapshot, so the rows that it has written will be written \
+             again",
+        );
     }
     Ok(Some(stored))
 }

@@ -20,7 +20,12 @@ pub const OFFSETS_TABLE: Key = Key::string(
     "The table where the connector stores its offsets.",
 )
 .default("klamm_connect_offsets");
-pub const PLACEHOLDER: Key = Key::string("unavailable.value.placeholder", "What Debezium sends for a large value that hasn't changed. If empty, all values are written as they are.").default("__debezium_unavailable_value");
+pub const PLACEHOLDER: Key = Key::string(
+    "unavailable.value.placeholder",
+    "What Debezium sends for a large value that hasn't changed. If empty, all values are written \
+     as they are.",
+)
+.default("__debezium_unavailable_value");
 
 #[rustfmt::skip]
 pub const KEYS: &[Key] = &[

@@ -68,9 +68,15 @@ impl Precision {
         match self {
             Precision::Real => (numbers.flat_map(str::parse::<f64>))
                 .any(|it| it.is_finite() && f64::from(it as f32) != it && as_real(it) != Ok(it))
-                .then_some("its column is a real, which rounds its values; change that to double precision"),
+                .then_some(
+                    "its column is a real, which rounds its values; change that to double \
+                     precision",
+                ),
             Precision::Scale(scale) => numbers
-                .any(|it| it.split_once('.').is_some_and(|(_, digits)| digits.trim_end_matches('0').len() > scale))
+                .any(|it| {
+                    it.split_once('.')
+                        .is_some_and(|(_, digits)| digits.trim_end_matches('0').len() > scale)
+                })
                 .then_some("its column rounds its values; give that a larger scale"),
         }
     }

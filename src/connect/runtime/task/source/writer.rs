@@ -176,7 +176,11 @@ impl<'a> Writer<'a> {
                 () = sleep_until(retry_at) => {}
             }
             if Instant::now() >= report_at {
-                errors.warn(format_args!("a commit has been waiting for {} s; a partition may lack a leader or in-sync replicas", began.elapsed().as_secs()));
+                errors.warn(format_args!(
+                    "a commit has been waiting for {} s; a partition may lack a leader or in-sync \
+                     replicas",
+                    began.elapsed().as_secs()
+                ));
                 report_at += STALL_REPORT_INTERVAL;
             }
         }

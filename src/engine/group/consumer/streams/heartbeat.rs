@@ -278,7 +278,10 @@ fn member_statuses(member: &StreamsMember, plan: &Plan) -> Vec<Status> {
     let tags = plan.config.rack_tags.iter().map(String::as_str);
     let missing = Vec::from_iter(tags.filter(|tag| !member.tags.contains_key(*tag))).join(", ");
     if !missing.is_empty() {
-        statuses.push(StatusCode::MissingClientTags.with(format!("Standby tasks are placed by client tags that this member lacks: {missing}. Set client.tag.NAME for each.")));
+        statuses.push(StatusCode::MissingClientTags.with(format!(
+            "Standby tasks are placed by client tags that this member lacks: {missing}. Set \
+             client.tag.NAME for each."
+        )));
     }
     statuses
 }

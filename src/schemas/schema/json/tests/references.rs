@@ -140,9 +140,8 @@ fn many_types_that_refer_to_each_other() {
                 .map(|name| format!(r##""p{name}":{{"$ref":"#/$defs/any"}}"##))
                 .collect();
             let properties = properties.join(",");
-            format!(
-                r##"{{"$ref":"#/$defs/base","properties":{{{properties},"tag":{{"const":{index}}}}}}}"##
-            )
+            let tag = format!(r#""tag":{{"const":{index}}}"#);
+            format!(r##"{{"$ref":"#/$defs/base","properties":{{{properties},{tag}}}}}"##)
         })
         .collect();
     let schema = parse(&format!(

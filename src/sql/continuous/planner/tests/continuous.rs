@@ -100,7 +100,10 @@ async fn late_records_are_counted_and_one_from_the_future_makes_none_late() {
     let lines = [1000, 1999, 4_000_000_000_000_i64, 2999, 1500, 3000, 1600]
         .map(|it| format!(r#"a {{"ms": {it}}}"#));
     let rig = Rig::of(&lines.each_ref().map(String::as_str));
-    let written = rig.continuously("CREATE STREAM out WITH (grace = '1s') AS SELECT count(*) AS n FROM t GROUP BY tumble(ms, '1s')");
+    let written = rig.continuously(
+        "CREATE STREAM out WITH (grace = '1s') AS SELECT count(*) AS n FROM t GROUP BY tumble(ms, \
+         '1s')",
+    );
     let written = written.await.unwrap();
     assert_eq!(written.rows, [r#"{"n":1}"#, r#"{"n":1}"#, r#"{"n":3}"#]);
     assert_eq!(written.late, 1);

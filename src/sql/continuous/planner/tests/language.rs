@@ -119,7 +119,10 @@ async fn times_in_json_are_compared_as_times() {
         r#"a {"iso": "2026-12-01T00:00:05Z", "ms": 1796083205000}"#,
         r#"a {"iso": "2026-12-01 01:00:00,500", "ms": 1796086800500}"#,
     ]);
-    let rows = rig.once("SELECT tumble(iso, INTERVAL '1 hour') FROM t WHERE iso > '2026-12-01 00:30:00' AND iso = ms::TIMESTAMP");
+    let rows = rig.once(
+        "SELECT tumble(iso, INTERVAL '1 hour') FROM t WHERE iso > '2026-12-01 00:30:00' AND iso = \
+         ms::TIMESTAMP",
+    );
     assert_eq!(
         rows.await.unwrap(),
         [r#"{"tumble(t.iso,3600s)":"2026-12-01T01:00:00Z"}"#]

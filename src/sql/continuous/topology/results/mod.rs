@@ -141,7 +141,11 @@ impl Results {
         if matches!((self.kind, &self.key), (Kind::Stream, Key::Fields(..)))
             && row.iter().all(Value::is_null)
         {
-            return Err("a tombstone or an empty row has no columns for its key: filter it out, or create a table from latest(…)".into());
+            return Err(
+                "a tombstone or an empty row has no columns for its key: filter it out, or create \
+                 a table from latest(…)"
+                    .into(),
+            );
         }
         if let (Key::Fields(indexes, key), Encoding::Protobuf) = (&self.key, self.value.encoding) {
             let has_micros = |(index, field): (&usize, &Field)| {

@@ -67,7 +67,10 @@ impl Charset {
                 if let Charset::Unknown = before {
                     let mut words = text.split(|it: char| it.is_ascii() && !it.is_alphabetic());
                     let word = words.find(|it| !it.is_ascii()).unwrap_or_default();
-                    notes.say(format!("line {number} isn't UTF-8, so the table is read as Windows-1252; if \"{word:.40}\" is wrong, add --encoding NAME"));
+                    notes.say(format!(
+                        "line {number} isn't UTF-8, so the table is read as Windows-1252; if \
+                         \"{word:.40}\" is wrong, add --encoding NAME"
+                    ));
                 }
                 *self = Charset::Windows1252;
                 Ok(text)

@@ -81,7 +81,10 @@ impl Columns {
             ));
             self.columns[0].label = Some(format!("\"{name}\""));
         } else {
-            notes.say(format!("the first column has no name, and is left out, since the schema has no field {name}"));
+            notes.say(format!(
+                "the first column has no name, and is left out, since the schema has no field \
+                 {name}"
+            ));
         }
         self.columns[0].name = name;
     }
@@ -129,7 +132,11 @@ impl Columns {
                 None => Type::of(cells, options.decimal_mark),
             };
             if let Some(cell) = odd {
-                notes.say(format!("column {} is text because of \"{cell:.40}\"; if that is a missing value, name it with --null", column.name));
+                notes.say(format!(
+                    "column {} is text because of \"{cell:.40}\"; if that is a missing value, \
+                     name it with --null",
+                    column.name
+                ));
             }
             if !column.kind.is_number() {
                 cells.clear();
@@ -243,12 +250,19 @@ impl Columns {
                     place()
                 )
             })?;
-            notes.once("time", index, || format!("{} is read as Avro counts, so it is {meaning}; if that is wrong, write it in ISO 8601", place()));
+            notes.once("time", index, || {
+                format!(
+                    "{} is read as Avro counts, so it is {meaning}; if that is wrong, write it in \
+                     ISO 8601",
+                    place()
+                )
+            });
         }
         match json {
             Ok(json) => Ok(json),
             Err(Misfit::Ambiguous) => Err(format!(
-                "{} is ambiguous; add --decimal-mark point, --decimal-mark comma or --text-column NAME",
+                "{} is ambiguous; add --decimal-mark point, --decimal-mark comma or --text-column \
+                 NAME",
                 place()
             )),
             Err(Misfit::OtherType) if matches!(column.kind, Type::Number | Type::Boolean) => {
@@ -316,12 +330,18 @@ impl Columns {
             }
             true => {
                 return Err(format!(
-                    "quotes join lines {first} to {last}, but each looks like a row; add --quoting none for several rows, or --quoting standard for one"
+                    "quotes join lines {first} to {last}, but each looks like a row; add \
+                     --quoting none for several rows, or --quoting standard for one"
                 ));
             }
             false => ("lines", ""),
         };
-        notes.once(subject, 0, || format!("quotes join lines {first} to {last}{doubt}, and may join later ones; --quoting none makes each line a row"));
+        notes.once(subject, 0, || {
+            format!(
+                "quotes join lines {first} to {last}{doubt}, and may join later ones; --quoting \
+                 none makes each line a row"
+            )
+        });
         Ok(())
     }
 
@@ -342,7 +362,12 @@ impl Columns {
             ));
         }
         if width < count {
-            notes.once("short", 0, || format!("line {line} has {width} of {count} cells; in such lines the last columns are empty"));
+            notes.once("short", 0, || {
+                format!(
+                    "line {line} has {width} of {count} cells; in such lines the last columns are \
+                     empty"
+                )
+            });
         }
         Ok(())
     }

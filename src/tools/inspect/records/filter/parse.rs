@@ -59,7 +59,11 @@ fn end_of_term(text: &str) -> Result<Option<(usize, &'static str)>, String> {
         )
         .is_some()
         {
-            return Err("a filter has neither parentheses nor \"not\": use != or !~, and give several filters, which must all pass".into());
+            return Err(
+                "a filter has neither parentheses nor \"not\": use != or !~, and give several \
+                 filters, which must all pass"
+                    .into(),
+            );
         }
     }
     Ok(None)
@@ -88,7 +92,11 @@ fn term(text: &str) -> Result<Term, String> {
         _ => Predicate::new(positive, operand)?,
     };
     let doubt = advice(&field, positive, operand).map(|advice| {
-        format!("filter {}: {operand} is taken as plain text; {advice}. Put it in quotes if you mean that text", text.trim())
+        format!(
+            "filter {}: {operand} is taken as plain text; {advice}. Put it in quotes if you mean \
+             that text",
+            text.trim()
+        )
     });
     Ok(Term {
         text: text.trim().to_owned(),

@@ -102,8 +102,9 @@ pub fn alter_configs(asker: &mut Asker, _: &World) {
     let config =
         || with!(AlterableConfig, name: RETENTION.0.into(), value: Some(RETENTION.1.into()));
     let resources = RESOURCES.map(|(kind, name)| {
-        with!(AlterConfigsResource, resource_type: kind,
-        resource_name: name.into(), configs: Vec::from_iter((kind == RESOURCE_TOPIC).then(config)))
+        let configs = Vec::from_iter((kind == RESOURCE_TOPIC).then(config));
+        let name = name.into();
+        with!(AlterConfigsResource, resource_type: kind, resource_name: name, configs: configs)
     });
     asker.ask::<Api>("", with!(Request, resources: resources.into()));
 }
@@ -113,8 +114,9 @@ pub fn incremental_alter_configs(asker: &mut Asker, _: &World) {
     let config =
         || with!(AlterableConfig, name: RETENTION.0.into(), value: Some(RETENTION.1.into()));
     let resources = RESOURCES.map(|(kind, name)| {
-        with!(AlterConfigsResource, resource_type: kind,
-        resource_name: name.into(), configs: Vec::from_iter((kind == RESOURCE_TOPIC).then(config)))
+        let configs = Vec::from_iter((kind == RESOURCE_TOPIC).then(config));
+        let name = name.into();
+        with!(AlterConfigsResource, resource_type: kind, resource_name: name, configs: configs)
     });
     asker.ask::<Api>("", with!(Request, resources: resources.into()));
 }

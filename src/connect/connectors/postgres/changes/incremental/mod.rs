@@ -129,8 +129,11 @@ impl Incremental {
                 self.blocked_attempts += 1;
                 if self.blocked_attempts == QUIET_ATTEMPTS_MAX {
                     server.context.warn(&format!(
-"the incremental snapshot of {} waits for a lock, or for an older transaction in any of \
-         the server's databases; see backend_xid in pg_stat_activity", reader.table.sql_name()));
+                        "the incremental snapshot of {} waits for a lock, or for an older \
+                         transaction in any of the server's databases; see backend_xid in \
+                         pg_stat_activity",
+                        reader.table.sql_name()
+                    ));
                 }
             }
             Attempt::Moved => self.reader = None,

@@ -228,7 +228,10 @@ async fn a_snapshot_notices_tables_that_change_under_it() {
     let server = PostgreSql::start();
     let tables = ["first", "rewritten", "truncated", "narrowed"];
     for table in tables {
-        server.sql(&format!("CREATE TABLE {table} (id int PRIMARY KEY, n int, spare int); INSERT INTO {table} SELECT generate_series(1, 9)"));
+        server.sql(&format!(
+            "CREATE TABLE {table} (id int PRIMARY KEY, n int, spare int); INSERT INTO {table} \
+             SELECT generate_series(1, 9)"
+        ));
     }
     server.sql("CREATE TABLE last (id int PRIMARY KEY)");
     let mut task = Task::new(

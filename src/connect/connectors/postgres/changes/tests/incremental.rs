@@ -85,7 +85,10 @@ async fn each_row_is_written_once_as_it_is_at_its_place_among_the_changes() {
 #[ignore = "needs PostgreSQL"]
 async fn a_chunk_waits_for_a_transaction_that_is_streamed_but_not_yet_visible() {
     let mut server = PostgreSql::start();
-    server.sql("ALTER SYSTEM SET synchronous_commit = local; ALTER SYSTEM SET synchronous_standby_names = 'absent'");
+    server.sql(
+        "ALTER SYSTEM SET synchronous_commit = local; ALTER SYSTEM SET synchronous_standby_names \
+         = 'absent'",
+    );
     server.restart();
     let (mut task, mut writer) = (start(&server).await, connect(&server).await);
     let writing = writer.query("SET synchronous_commit = on; UPDATE items SET n = 1 WHERE id = 1");

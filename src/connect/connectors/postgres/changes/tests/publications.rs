@@ -201,7 +201,10 @@ async fn when_needed_reads_the_slot_before_it_makes_up_for_the_publication() {
 #[ignore = "needs PostgreSQL"]
 async fn connectors_dont_take_turns_at_filtering_one_publication() {
     let server = PostgreSql::start();
-    server.sql("CREATE TABLE a (id int PRIMARY KEY); CREATE TABLE b (id int PRIMARY KEY); INSERT INTO a VALUES (1)");
+    server.sql(
+        "CREATE TABLE a (id int PRIMARY KEY); CREATE TABLE b (id int PRIMARY KEY); INSERT INTO a \
+         VALUES (1)",
+    );
     let [mut first, mut second] = ["a", "b"].map(|name| {
         let keys = [
             ("publication.autocreate.mode", "filtered"),

@@ -114,7 +114,10 @@ async fn a_slot_that_would_leave_a_gap_is_fatal() {
     task.assert_fails("restored or replaced").await;
     task.offsets = offsets;
 
-    server.sql("INSERT INTO items VALUES (2); SELECT pg_replication_slot_advance('debezium', pg_current_wal_lsn())");
+    server.sql(
+        "INSERT INTO items VALUES (2); SELECT pg_replication_slot_advance('debezium', \
+         pg_current_wal_lsn())",
+    );
     task.assert_fails("has been advanced").await;
 
     invalidate_slot(&server);
@@ -288,7 +291,8 @@ async fn a_server_that_starts_from_a_copy_of_its_files_is_fatal() {
 
     // The server has a transaction where the task has seen none.
     let end = server.sql(
-        "CREATE TABLE other AS SELECT generate_series(1, 5000); SELECT pg_current_wal_lsn() - '0/0'",
+        "CREATE TABLE other AS SELECT generate_series(1, 5000); SELECT pg_current_wal_lsn() - \
+         '0/0'",
     );
     while task.offsets[0].1["lsn"].as_u64() < end.parse().ok() {
         task.step().await;

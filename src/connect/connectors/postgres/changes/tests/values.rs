@@ -22,7 +22,10 @@ fn after(task: &Task) -> String {
 #[ignore = "needs PostgreSQL"]
 async fn a_change_that_is_older_than_the_catalog_keeps_its_values() {
     let server = PostgreSql::start();
-    server.sql("CREATE TYPE mood AS ENUM ('sad'); CREATE TABLE items (id int PRIMARY KEY, n int, label name, moods mood[])");
+    server.sql(
+        "CREATE TYPE mood AS ENUM ('sad'); CREATE TABLE items (id int PRIMARY KEY, n int, label \
+         name, moods mood[])",
+    );
     let mut task = Task::new(&server, &[("max.batch.size", "1")]);
     task.step().await;
     task.stop();

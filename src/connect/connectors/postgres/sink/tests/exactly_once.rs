@@ -10,7 +10,10 @@ fn notes(ids: std::ops::Range<i32>) -> Vec<Record> {
 #[ignore = "needs PostgreSQL"]
 async fn through_a_zombie_a_killed_database_and_a_failed_batch() {
     let mut server = PostgreSql::start();
-    server.sql("CREATE TABLE log (id int, note text CHECK (note = '')); ALTER SYSTEM SET synchronous_commit = off");
+    server.sql(
+        "CREATE TABLE log (id int, note text CHECK (note = '')); ALTER SYSTEM SET \
+         synchronous_commit = off",
+    );
     server.restart();
     let (mut zombie, start) = open(&server, "", context()).await;
     assert_eq!(start, None);
