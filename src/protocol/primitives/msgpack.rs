@@ -2,6 +2,7 @@
 //!
 //! rmp-serde's decoder handles every type of MessagePack again for each struct, variant and field name, which would be two
 //! thirds of `klamm-raft`. This module reads the maps, arrays and enums, and leaves only the scalars to rmp-serde.
+//! It refuses two forms that rmp-serde reads but never writes: an index instead of a name, and `bin` for a `Vec<u8>`.
 
 use std::io::{BufRead, ErrorKind};
 
@@ -69,9 +70,12 @@ impl<'a> Input<'a> {
 
     /// A variant is a map from its name to its content, or only its name.
     fn begin_variant(&mut self) -> Result<Items<'_, 'a>, Error> {
-        match self.is_map()? {
-            true => self.begin_map(),
-            false => self.begin(0),
+        if !self.is_map()? {
+            return self.begin(0);
+        }
+        match rmp::decode::read_map_len(self.scalars.get_mut())? {
+            1 => self.begin(1),
+            count => Err(Error::LengthMismatch(count)),
         }
     }
 
@@ -101,6 +105,14 @@ impl<'de> Deserializer<'de> for &mut Input<'_> {
 
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         self.scalars.deserialize_any(visitor)
+    }
+
+    fn deserialize_i128<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        self.scalars.deserialize_i128(visitor)
+    }
+
+    fn deserialize_u128<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        self.scalars.deserialize_u128(visitor)
     }
 
     fn deserialize_unit_struct<V: Visitor<'de>>(
@@ -318,6 +330,7 @@ mod tests {
         bytes: Bytes,
         salt: Vec<u8>,
         address: Option<IpAddr>,
+        wide: (i128, u128),
     }
 
     fn sample() -> Sample {
@@ -333,6 +346,7 @@ mod tests {
             bytes: Bytes::from_static(b"abc"),
             salt: vec![1, 200],
             address: Some([127, 0, 0, 1].into()),
+            wide: (i128::MIN, u128::MAX),
         }
     }
 
@@ -379,6 +393,12 @@ mod tests {
         }
         let bytes = rmp_serde::to_vec_named(&sample()).unwrap();
         assert_eq!(decode::<Earlier>(&bytes).unwrap().salt, [1, 200]);
+    }
+
+    #[test]
+    fn an_empty_map_is_no_variant() {
+        assert_eq!(decode::<Shape>(b"\xa4Unit").unwrap(), Shape::Unit);
+        assert!(decode::<Shape>(b"\x80\xa4Unit").is_err());
     }
 
     #[test]
