@@ -32,9 +32,11 @@ pub fn update(change: impl FnOnce(&mut LogLevels)) {
     log::set_max_level(levels.filter.filter());
 }
 
-/// Accepts a module's path in the package `klamm` too: `klamm::raft` is the crate `klamm_raft`.
+/// Accepts a module's path in the package `klamm` or `klamm-sql` too: `klamm::raft` is the crate `klamm_raft`, and
+/// `klamm_sql::queries` is `klamm_sql_queries`.
 pub fn by_crate(filters: &str) -> String {
-    filters.replace("klamm::", "klamm_")
+    let filters = filters.replace("klamm::", "klamm_");
+    filters.replace("klamm_sql::", "klamm_sql_")
 }
 
 impl LogLevels {
@@ -96,6 +98,9 @@ mod tests {
     #[test]
     fn log_filters_accept_module_paths_of_the_package() {
         assert_eq!(by_crate("warn,klamm::raft=debug"), "warn,klamm_raft=debug");
+        for old in ["klamm_sql::queries::worker", "klamm::sql::queries::worker"] {
+            assert_eq!(by_crate(old), "klamm_sql_queries::worker");
+        }
     }
 
     #[test]
