@@ -45,18 +45,31 @@ jobs:
         run: sudo rm -rf /usr/local/lib/android /usr/local/.ghcup /usr/share/dotnet
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
       - uses: actions/setup-python@v6
+        id: python
         with:
           python-version: "3.11"
       - uses: mamba-org/setup-micromamba@v2
       - name: Cache the compiled dependencies
         uses: Swatinem/rust-cache@v2
-      - name: Cache the third-party tools, and the dependencies of klamm-sql
+      # Only the gate saves them, so that the jobs share one copy.
+      - name: Restore the dependencies of klamm-sql
+        id: sql
+        uses: actions/cache/restore@v4
+        with:
+          path: ~/.cache/klamm/sql
+          key: sql ${{ env.RUSTUP_TOOLCHAIN }} ${{ hashFiles('Cargo.lock', 'Cargo.toml', '.ci/environment.sh') }}
+          restore-keys: sql ${{ env.RUSTUP_TOOLCHAIN }}
+      # Each tool's folder is named after its inputs, so an older cache is safe to start from.
+      - name: Cache the third-party tools
         uses: actions/cache@v4
         with:
-          path: ~/.cache/klamm
+          path: |
+            ~/.cache/klamm/*
+            !~/.cache/klamm/sql
           key: >-
-            tools ${{ matrix.command }} ${{ env.RUSTUP_TOOLCHAIN }}
-            ${{ hashFiles('Cargo.lock', '.ci/tool', '**/requirements.txt', '**/package-lock.json', '**/pom.xml', '**/go.sum') }}
+            tools ${{ matrix.command }} ${{ env.RUSTUP_TOOLCHAIN }} ${{ steps.python.outputs.python-version }}
+            ${{ hashFiles('.ci/*', 'tests/**/*.sh', '**/requirements.txt', '**/package-lock.json', '**/pom.xml', '**/go.sum') }}
+          restore-keys: tools ${{ matrix.command }} ${{ env.RUSTUP_TOOLCHAIN }}
       - name: Run the checks as root, which the tests of disks and containers need
         run: |
           sudo apt-get update
@@ -64,6 +77,12 @@ jobs:
             "CARGO_HOME=$HOME/.cargo" "XDG_CACHE_HOME=$HOME/.cache" .ci/${{ matrix.command }}
       - name: Let the caches read what root has written
         run: sudo chown -R "$USER" target ~/.cargo ~/.cache/klamm
+      - name: Save the dependencies of klamm-sql
+        if: matrix.command == 'run' && steps.sql.outputs.cache-hit != 'true'
+        uses: actions/cache/save@v4
+        with:
+          path: ~/.cache/klamm/sql
+          key: ${{ steps.sql.outputs.cache-primary-key }}
 
   linux:
     if: github.ref_type == 'tag'
