@@ -82,6 +82,13 @@ fn the_json_is_that_of_the_library() {
 }
 
 #[test]
+fn a_number_with_many_digits_becomes_the_nearest_double() {
+    let schema = parse("message M { optional double d = 1; }");
+    let data = schema.encode(r#"{"d":0.9215686321258545}"#).unwrap();
+    assert!(data.ends_with(&0.9215686321258545_f64.to_le_bytes()));
+}
+
+#[test]
 fn a_value_that_does_not_fit_is_refused_with_its_field() {
     let schema = parse(
         "message Order { repeated Item items = 1; }
