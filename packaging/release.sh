@@ -36,6 +36,8 @@ check_requirements() {
     [ -d "$(rustc --print target-libdir --target "$triple")" ] || fail "run this first: rustup target add $triple"
     ! $only_wheel || return 0
     ! reason=$(lacks dpkg-deb readelf) || fail "$reason"
+    needed=$(sed -n 's/^rust-version = "\(.*\)"/\1/p' src/sql/Cargo.toml)
+    printf '%s\n' "$needed" "$(rustc --version | cut -d ' ' -f 2)" | sort -CV || fail "klamm-sql needs Rust $needed or newer"
     if [ -n "$emulator" ] && ! { command -v "qemu-$1" >/dev/null && [ -d "/usr/$1-linux-gnu/lib" ]; }; then
         fail "running $1 programs needs Debian's qemu-user, and libc6-arm64-cross or libc6-amd64-cross"
     fi
@@ -69,14 +71,14 @@ for argument; do
     x86_64 | x86-64 | amd64) machines+=(x86_64) ;;
     aarch64 | arm64) machines+=(aarch64) ;;
     -h | --help) usage 0 ;;
-    *) usage 2 >&2 ;;
+    *) echo "release: there is no machine or option $argument" >&2 && usage 2 >&2 ;;
     esac
 done
 if [ ${#machines[@]} = 0 ]; then
     $only_wheel && machines=("$(uname -m)") || machines=(x86_64 aarch64)
 fi
 
-! reason=$(lacks cargo || python_lacks) || fail "$reason"
+! reason=$(lacks cargo cc || python_lacks) || fail "$reason"
 for machine in "${machines[@]}"; do
     select_machine "$machine"
     check_requirements "$machine"
@@ -85,12 +87,13 @@ tools=$(python3 -VV | cached release-tools - packaging/requirements.txt)
 fill_once "$tools" install_pip packaging/requirements.txt
 PATH=$tools/bin:$PATH
 
-# The checksums must not vouch for the files of an earlier build.
-rm -rf "$output"
+# The checksums must not vouch for the files of an earlier build. An archive that was unpacked here stays, with its data.
+rm -f "$output"/{klamm*.{whl,tar.gz,deb},SHA256SUMS}
 for machine in "${machines[@]}"; do
     select_machine "$machine"
     build_wheel
     $only_wheel || build_packages "$machine"
 done
 cd "$output"
-sha256sum -- klamm* | tee SHA256SUMS
+shopt -s nullglob
+sha256sum -- klamm*.{whl,tar.gz,deb} | tee SHA256SUMS
