@@ -6,6 +6,14 @@
 # makes klamm-VERSION-MACHINE.tar.gz and, where there is dpkg, klamm_VERSION_ARCHITECTURE.deb. For another machine's
 # binaries, release.sh sets KLAMM_TARGET to their Rust target, and KLAMM_EMULATOR to the command that runs them.
 set -euo pipefail
+if [[ ${1:-} == -* ]]; then
+    sed -n '2,/^set /{/^set /d;s/^# \{0,1\}//;p}' "$0"
+    [[ $1 == @(-h|--help) ]] && exit || exit 2
+fi
+if [ $# != 0 ]; then
+    readarray -t paths < <(realpath --canonicalize-missing --no-symlinks -- "$@")
+    set -- "${paths[@]}"
+fi
 cd "$(dirname "$0")/.."
 
 output=${1:-target/package}
@@ -50,7 +58,7 @@ grep -q '^data_dir = "/var/lib/klamm"$' "$root/etc/klamm/klamm.toml"
 mkdir "$work/$name"
 cp -r "$root"/usr/bin/* "$root/usr/share/man" packaging/*.service "${documents[@]}" config docs "$work/$name"
 mkdir "$work/$name/completions"
-find "$root/usr/share" -path '*completions*' -type f -exec cp -t "$work/$name/completions" {} +
+find "$root/usr/share" -path '*completions*/*' -type f -exec cp -t "$work/$name/completions" {} +
 mv "$work/$name/completions/klamm" "$work/$name/completions/klamm.bash"
 chmod -R u=rwX,go=rX "$work"/*
 tar -C "$work" --owner=0 --group=0 -czf "$output/$name.tar.gz" "$name"

@@ -15,13 +15,13 @@ case ${1:-} in
 *) echo "usage: $0 0.1.0|0.2.0|0.3.0|0.4.0" >&2 && exit 2 ;;
 esac
 
-# The releases share a target directory, so that their dependencies are compiled once. Their sources get the current
-# time, or Cargo would take one release's crates for the other's. The lock keeps a second build out until the copy.
+# The releases share a target directory, so that their dependencies are compiled once. The lock keeps a second build out
+# until the copy.
 build() (
     export CARGO_TARGET_DIR=$cache/releases CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false CFLAGS='-O0 -g0'
     unset RUSTC_WORKSPACE_WRAPPER
     exec 8>"$cache/releases.lock" && flock 8 &&
-        git archive --prefix=source/ "$commit" | tar -x --touch -C "$1" &&
+        unpack_release "$commit" "$1" &&
         (cd "$1/source" && cargo build --locked --bin klamm) &&
         cp "$CARGO_TARGET_DIR/debug/klamm" "$1" && rm -r "${1:?}/source"
 )

@@ -41,6 +41,16 @@ lacks() {
     return 1
 }
 
+# unpack_release COMMIT DIRECTORY: puts that commit's files into DIRECTORY/source. They get the current time, or Cargo
+# would take one release's crates for another's.
+unpack_release() {
+    if ! git cat-file -e "$1" 2>/dev/null; then
+        echo "an earlier release needs the repository's history: git fetch --unshallow" >&2
+        return 1
+    fi
+    git archive --prefix=source/ "$1" | tar -x --touch -C "$2"
+}
+
 # install_conda DIRECTORY PACKAGE…: installs packages from conda-forge, with their programs in DIRECTORY/env/bin.
 install_conda() {
     micromamba create --yes --root-prefix "$1/root" --prefix "$1/env" --override-channels --channel conda-forge \

@@ -23,7 +23,8 @@ pub struct Args {
 /// Replaces this process with the program in `KLAMM_SQL`, beside this one, or on the path.
 pub fn run(args: Args) -> Result<(), CliError> {
     let beside = env::current_exe().map(|it| it.with_file_name(PROGRAM));
-    let program = (env::var_os("KLAMM_SQL").map(PathBuf::from))
+    let named = env::var_os("KLAMM_SQL").filter(|path| !path.is_empty());
+    let program = (named.map(PathBuf::from))
         .or(beside.ok().filter(|it| it.exists()))
         .unwrap_or(PROGRAM.into());
     let error = Command::new(&program).args(args.arguments).exec();
