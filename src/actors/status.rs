@@ -34,6 +34,8 @@ pub struct Failure {
 /// The kinds of actors, in the order in which they are listed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Kind {
+    /// Does a node's work in the bucket.
+    Archiver,
     /// A connection with a client.
     Connection,
     /// Supervises the tasks that a connector has on this node.
@@ -70,6 +72,7 @@ impl Kind {
     /// The name in `DescribeActors` and `klamm actors`. Clients know the supervisor as `guardian`.
     pub fn name(self) -> &'static str {
         match self {
+            Kind::Archiver => "archiver",
             Kind::Connection => "connection",
             Kind::Connector => "connector",
             Kind::ConnectorTask => "connector_task",

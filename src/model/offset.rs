@@ -4,12 +4,25 @@ use std::ops::{Add, Sub};
 
 use serde::{Deserialize, Serialize};
 
+use crate::{LeaderEpoch, Timestamp};
+
 /// A record's position in its partition, from 0. It never changes after the leader has assigned it.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 #[serde(transparent)]
 pub struct Offset(pub i64);
+
+/// The place and the timestamp of a record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TimestampedOffset {
+    /// The record's offset.
+    pub offset: Offset,
+    /// The record's timestamp.
+    pub timestamp: Timestamp,
+    /// The epoch of the leader that wrote the record.
+    pub leader_epoch: LeaderEpoch,
+}
 
 impl Offset {
     /// The first offset of every partition.

@@ -8,6 +8,7 @@ mod minio;
 mod topic;
 
 mod accidents;
+mod archiver;
 mod cluster_restore;
 mod configs;
 mod damage;

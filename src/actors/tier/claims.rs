@@ -1,39 +1,15 @@
 //! Makes sure that no copy of the cluster uses its bucket, and no later state of it has done so.
-//!
-//! Each commit and each deletion comes after a new [`Claim`]. So however recent a copy of the disks is, it lacks the claim for
-//! whatever the original has done since. Work that waits for a claim at the same time shares one.
 
 use std::sync::Arc;
-use std::time::Instant;
 
-use uuid::Uuid;
+use tokio::sync::oneshot;
 
-use super::{Result, TierError, Tiers};
+use super::archiver::AskClaim;
+use super::{Result, TierError, Tiers, storage_error};
 use klamm_engine::metadata::MetadataImage;
 use klamm_engine::metadata::remote::RemoteCommand;
 use klamm_engine::tier::Claim;
-use klamm_model::BrokerId;
 use klamm_remote::BucketError;
-
-pub struct LastClaim {
-    claim: Claim,
-    /// When it was begun, and how that has ended.
-    attempt: Option<(Instant, Result<()>)>,
-}
-
-impl LastClaim {
-    pub fn new(broker: BrokerId) -> LastClaim {
-        let run = Uuid::new_v4().as_u64_pair().1;
-        LastClaim {
-            claim: Claim {
-                broker,
-                run,
-                number: 0,
-            },
-            attempt: None,
-        }
-    }
-}
 
 impl Tiers {
     /// Fails unless the bucket is still the cluster's alone.
@@ -59,21 +35,15 @@ impl Tiers {
 
     /// The same, and lets any copy of the cluster know.
     pub(super) async fn claim_bucket(&self) -> Result<()> {
-        self.claim_bucket_after(Instant::now()).await
+        self.claim_bucket_after(None).await
     }
 
-    /// Any claim will do that was begun after this time.
-    pub(super) async fn claim_bucket_after(&self, time: Instant) -> Result<()> {
-        let (asked, mut last) = (Instant::now(), self.claim.lock().await);
-        match &last.attempt {
-            Some((begun, Ok(()))) if *begun > time => return Ok(()),
-            Some((begun, Err(error))) if *begun > asked => return Err(error.clone()),
-            _ => {}
-        }
-        last.claim.number += 1;
-        let (begun, outcome) = (Instant::now(), self.write_claim(last.claim).await);
-        last.attempt = Some((begun, outcome.clone()));
-        outcome
+    pub(super) async fn claim_bucket_after(&self, after: Option<u64>) -> Result<()> {
+        let (reply, claimed) = oneshot::channel();
+        _ = self.archiver.command(AskClaim { after, reply }).await;
+        claimed
+            .await
+            .map_err(|_| storage_error("the archiver has stopped"))?
     }
 
     async fn list_claims(&self) -> Result<Vec<Claim>> {
@@ -88,7 +58,7 @@ impl Tiers {
         }
     }
 
-    async fn write_claim(&self, claim: Claim) -> Result<()> {
+    pub(super) async fn write_claim(&self, claim: Claim) -> Result<()> {
         let (archive, earlier) = (&self.reader()?.archive, self.check_bucket().await?);
         self.commit(RemoteCommand::Claim(claim)).await?;
         Ok(archive

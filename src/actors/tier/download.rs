@@ -8,20 +8,20 @@ use std::time::Duration;
 
 use tokio::sync::mpsc;
 
-use super::job::{Job, Outcome};
-use super::{Result, TierError};
+use super::Result;
+use super::job::Job;
 use crate::partition::{
     AppendItem, AppendKey, AppendResult, AppendTicket, RestoreMarker, Survey, SurveyLog,
 };
 use klamm_engine::group::restored_offset;
 use klamm_engine::replica::Acks;
 use klamm_engine::share::restored_share_state;
-use klamm_engine::tier::Manifest;
+use klamm_engine::tier::{Manifest, Outcome};
 use klamm_model::{
     CONNECT_TOPIC, Marker, OFFSETS_TOPIC, Offset, ProducerIdentity, SHARE_STATE_TOPIC, Uptime,
 };
 use klamm_record::{Batch, RecordError};
-use klamm_remote::{BucketError, Excerpt, RECORDS_BYTES_MAX};
+use klamm_remote::{Excerpt, RECORDS_BYTES_MAX};
 use klamm_storage::log::ActiveProducer;
 
 /// After this many, a partition lets the others have their turns.
@@ -31,11 +31,8 @@ const APPEND_TIMEOUT: Duration = Duration::from_secs(30);
 impl Job<'_> {
     /// After an unclean election, a broken backup is given up, so that the partition is as available as it would be without one.
     pub async fn download(&self) -> Result<Outcome> {
-        let is_own = self.remote.manifest.iter().all(|it| it.origins.is_empty());
         match self.append_backup().await {
-            Err(TierError::Bucket(
-                error @ (BucketError::Missing(_) | BucketError::Damaged(..)),
-            )) if is_own => {
+            Err(error) if error.is_damage() && self.remote.is_copy() => {
                 let discarded = self.discard().await?;
                 let (name, end) = (self.replica.status().name(), self.local().end);
                 log::error!(

@@ -3,13 +3,14 @@
 use futures_util::future::try_join_all;
 
 use super::status::Activity;
-use super::{RETRY_BACKOFF, Result, TierError, Tiers};
+use super::{Result, TierError, Tiers};
 use crate::partition::PartitionHandle;
 use klamm_engine::metadata::remote::RemoteCommand;
 use klamm_engine::tier::{
-    LocalLog, Manifest, ManifestSummary, ObjectKind, ObjectName, Policy, Purpose, RemoteLog, Task,
+    Chore, LocalLog, Manifest, ManifestSummary, ObjectKind, ObjectName, Outcome, Policy, Purpose,
+    RETRY_BACKOFF, RemoteLog, Task,
 };
-use klamm_model::{LeaderEpoch, lock};
+use klamm_model::LeaderEpoch;
 use klamm_remote::{BucketError, Folder, Reader, RemotePartition, new_name};
 
 /// How many restored objects are copied at once, and for one commit.
@@ -24,16 +25,7 @@ pub struct Job<'a> {
     pub epoch: LeaderEpoch,
     /// The pointer from which it starts.
     pub remote: &'a RemoteLog,
-    pub policy: Policy<'a>,
-}
-
-#[derive(Clone, Copy, PartialEq)]
-pub enum Outcome {
-    Finished,
-    /// Another job follows at once.
-    Unfinished,
-    /// The records aren't due yet.
-    Lagging,
+    pub policy: &'a Policy,
 }
 
 impl Job<'_> {
@@ -169,8 +161,7 @@ impl Job<'_> {
             if matches!(written, Ok(_) | Err(TierError::Foreign(_))) || epoch != Some(self.epoch) {
                 return written;
             }
-            tiers.report(Activity::Transfer, Some(id), &written);
-
+            tiers.report(Activity::Chore(Chore::Transfer(id)), &written);
             tokio::time::sleep(backoff.next_delay()).await;
         }
     }
@@ -189,18 +180,12 @@ impl Job<'_> {
     }
 
     async fn commit(&self, sequence: u64, manifest: Option<ManifestSummary>) -> Result<()> {
-        let (partition, epoch, manifest) = (self.replica.id(), self.epoch, manifest.map(Box::new));
-
-        let committed = self
-            .tiers
-            .commit(RemoteCommand::Commit {
-                partition,
-                epoch,
-                sequence,
-                manifest,
-            })
-            .await;
-        lock(&self.tiers.changed).insert(partition);
-        Ok(committed?)
+        let command = RemoteCommand::Commit {
+            partition: self.replica.id(),
+            epoch: self.epoch,
+            sequence,
+            manifest: manifest.map(Box::new),
+        };
+        Ok(self.tiers.commit(command).await?)
     }
 }

@@ -1,68 +1,64 @@
 //! Tiered storage and backups on one node (ADR 0061). `klamm_engine::tier` decides, and `klamm_remote` talks to the store.
 //!
-//! Nothing here keeps state that matters: each service starts from the metadata and the replicas' gauges. They share one thread,
-//! and downloads have another, so no replica ever waits for the store.
+//! The archiver keeps no state that matters: it starts from the metadata and the replicas' gauges. It has its own thread, and
+//! downloads have another, so no replica ever waits for the store.
 //!
 //! | File | Contents |
 //! |---|---|
+//! | `archiver` | the actor |
 //! | `tiered_log` | answers clients from both tiers |
 //! | `registration` | makes sure that this node has the cluster's bucket |
 //! | `claims` | makes sure that no copy of the cluster uses it |
-//! | `scheduler` | finds the partitions that have work to do |
-//! | `job` | one step of that work, which ends with a commit |
+//! | `job` | one step of a partition's transfer, which ends with a commit |
 //! | `upload`, `download` | move records between a log and the bucket |
 //! | `reconcile` | continues after the bucket and the metadata have differed |
-//! | `collector` | deletes garbage, and notices missing objects |
-//! | `snapshots`, `purge` | on the active controller: back up the metadata, and purge deleted topics |
+//! | `upkeep` | deletes garbage, notices missing objects, and backs up the metadata |
 //! | `restore` | creates topics from a backup |
 //! | `status` | what operators see |
 
+mod archiver;
 mod claims;
-mod collector;
 mod download;
 mod job;
-mod purge;
 mod reconcile;
 mod registration;
 mod restore;
-mod scheduler;
-mod snapshots;
 mod status;
 mod tiered_log;
+mod upkeep;
 mod upload;
 
-use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use actix::{Arbiter, ArbiterHandle};
-use tokio::runtime::{Builder, Handle, Runtime};
-use tokio::sync::{oneshot, watch};
+use tokio::runtime::{Builder, Handle as RuntimeHandle, Runtime};
+use tokio::sync::oneshot;
+use tokio_util::sync::CancellationToken;
 
 use crate::controller::ControllerHandle;
+use crate::handle::Handle;
 use crate::log_dir::LogDir;
 use crate::partition::{LocalTopic, PartitionHandle, Partitions};
 use crate::service::{OnFailure, Services};
-use claims::LastClaim;
+use crate::status::{ActorStatus, Kind};
+use archiver::{Archiver, StartBackup};
 use klamm_config::Remote;
 use klamm_engine::metadata::change::Change;
 use klamm_engine::metadata::remote::RemoteCommand;
 use klamm_engine::metadata::{BrokerDefaults, MetadataImage};
-use klamm_model::{
-    Backoff, ClusterId, ErrorCode, PartitionId, Refusal, TRANSACTIONS_TOPIC, Timestamp, lock,
-};
+use klamm_engine::tier::{Failure, Settings};
+use klamm_model::{ClusterId, ErrorCode, Refusal};
 use klamm_platform::platform;
 use klamm_remote::{Archive, BucketError, Reader};
-use status::{Activity, Problems};
+use status::Board;
 use upload::UploadLimits;
 
 pub use tiered_log::{PendingDownload, TieredLog};
 
-const RETRY_BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(10));
+const MAILBOX_CAPACITY: usize = 256;
 /// For uploads, and again for downloads. Each request takes a blocking thread, which ends when it is idle.
 const REQUESTS_MAX: usize = 64;
-/// How often the services look for work, unless the upload interval is shorter.
-const TICK: Duration = Duration::from_secs(1);
 /// How long a starting node waits for the store, so that its first clients can create tiered topics.
 const START_WAIT: Duration = Duration::from_secs(1);
 
@@ -80,7 +76,7 @@ pub struct TierSetup {
     pub log_dir: LogDir,
     /// What topics inherit from its config file.
     pub defaults: BrokerDefaults,
-    /// Takes a key and a value of `_klamm_connect`, and returns the value with which it is restored, if that is another.
+    /// Takes a key and a value of `_klamm_connect`. Returns a replacement value for the restore, or `None` to keep the original.
     pub restored_connector: fn(&[u8], &[u8]) -> Option<Vec<u8>>,
 }
 
@@ -88,19 +84,13 @@ pub struct TierSetup {
 pub struct Tiers {
     node: TierSetup,
     reader: Option<Reader>,
-    /// Where the services run, if there is a bucket.
+    /// Where the archiver and restores run, if there is a bucket.
     thread: Option<ArbiterHandle>,
-    /// Whether this node is registered, and the store has answered lately.
-    is_ready: watch::Sender<bool>,
+    archiver: Handle<Archiver>,
+    /// Cancelled when this node has registered for the first time.
+    registered: CancellationToken,
     limits: UploadLimits,
-    claim: tokio::sync::Mutex<LastClaim>,
-    /// When an operator last asked for a backup.
-    requested_at: Mutex<Timestamp>,
-    /// The partitions for which this node has written objects since their last collection.
-    changed: Mutex<BTreeSet<PartitionId>>,
-    /// The metadata that this node has backed up last.
-    saved: Mutex<Option<Arc<MetadataImage>>>,
-    problems: Problems,
+    board: Arc<Board>,
 }
 
 #[derive(Clone, Debug, thiserror::Error)]
@@ -117,6 +107,24 @@ enum TierError {
 
 type Result<T, E = TierError> = std::result::Result<T, E>;
 
+impl TierError {
+    /// Whether an object is missing or damaged, which no retry changes.
+    fn is_damage(&self) -> bool {
+        matches!(
+            self,
+            TierError::Bucket(BucketError::Missing(_) | BucketError::Damaged(..))
+        )
+    }
+
+    fn failure(&self) -> Failure {
+        match self {
+            TierError::Bucket(BucketError::Unavailable(_)) => Failure::Unavailable,
+            TierError::Foreign(_) => Failure::Foreign,
+            TierError::Bucket(_) | TierError::Refused(_) => Failure::Own,
+        }
+    }
+}
+
 impl From<TierError> for Refusal {
     fn from(error: TierError) -> Refusal {
         match error {
@@ -131,7 +139,7 @@ fn storage_error(reason: impl ToString) -> Refusal {
 }
 
 impl Tiers {
-    /// Starts the services. Without an archive, there is at most a registration to withdraw.
+    /// Starts the archiver. Without an archive, there is at most a registration to withdraw.
     pub async fn start(
         node: TierSetup,
         archive: Option<Archive>,
@@ -145,63 +153,48 @@ impl Tiers {
             )),
             None => None,
         };
+        let (board, broker) = (Arc::new(Board::default()), node.controller.node);
+        let status = ActorStatus::new(Kind::Archiver, "archiver".into(), board.clone());
         let tiers = Arc::new(Tiers {
-            claim: LastClaim::new(node.controller.node).into(),
             limits: UploadLimits::new(node.config.upload_bytes_per_second),
             thread: reader
                 .is_some()
                 .then(|| Arbiter::with_tokio_rt(runtime).handle()),
+            archiver: Handle::new(status.clone(), MAILBOX_CAPACITY),
+            registered: CancellationToken::new(),
             node,
             reader,
-            is_ready: watch::Sender::new(false),
-            requested_at: Mutex::new(Timestamp::NONE),
-            changed: Mutex::default(),
-            saved: Mutex::default(),
-            problems: Problems::default(),
+            board,
         });
+        let own = tiers.clone();
         if let Some(thread) = &tiers.thread {
-            tiers.start_services(services, thread);
-            _ = tokio::time::timeout(START_WAIT, tiers.ready()).await;
-        } else if tiers
-            .image()
-            .remote()
-            .has_bucket(tiers.node.controller.node)
-        {
-            let tiers = tiers.clone();
+            let listed = services.registry().register(status);
+            services.start_on(thread, "archiver", OnFailure::Restart, async move || {
+                let _listed = &listed;
+                Archiver::run(own.clone()).await
+            });
+            _ = tokio::time::timeout(START_WAIT, tiers.registered.cancelled()).await;
+        } else if tiers.image().remote().has_bucket(broker) {
             services.start("bucket", OnFailure::Restart, async move || {
-                tiers.unregister().await
+                own.unregister().await
             });
         }
         tiers
     }
 
-    fn start_services(self: &Arc<Self>, services: &Services, thread: &ArbiterHandle) {
-        self.start_service(services, thread, "bucket", async |it| {
-            it.stay_registered().await
-        });
-        self.start_service(services, thread, "uploads", async |it| it.run_jobs().await);
-        self.start_service(services, thread, "bucket_scrub", async |it| {
-            it.collect_garbage().await
-        });
-        self.start_service(services, thread, "bucket_purge", async |it| {
-            it.purge_deleted_topics().await
-        });
-        self.start_service(services, thread, "metadata_backup", async |it| {
-            it.back_up_metadata().await
-        });
-    }
-
-    fn start_service(
-        self: &Arc<Self>,
-        services: &Services,
-        thread: &ArbiterHandle,
-        name: &str,
-        run: impl AsyncFn(&Tiers) + Send + 'static,
-    ) {
-        let tiers = self.clone();
-        services.start_on(thread, name, OnFailure::Restart, async move || {
-            run(&tiers).await
-        });
+    fn settings(&self) -> Settings {
+        let config = &self.node.config;
+        Settings {
+            broker: self.node.controller.node,
+            key: self
+                .reader
+                .as_ref()
+                .and_then(|reader| reader.archive.key_id()),
+            upload_interval_ms: config.upload_interval_ms as i64,
+            garbage_delay_ms: config.garbage_delay_ms as i64,
+            delete_delay_ms: config.delete_delay_ms as i64,
+            scrub_interval_ms: config.scrub_interval_ms,
+        }
     }
 
     /// Uploads what is waiting for the interval, without waiting for that.
@@ -212,8 +205,8 @@ impl Tiers {
                 "backups are off: set remote.url and remote.backup_key_file",
             ));
         }
-        *lock(&self.requested_at) = Timestamp::now();
-        Ok(())
+        let started = self.archiver.post(StartBackup);
+        started.map_err(|_| storage_error("the archiver is busy or restarting"))
     }
 
     fn image(&self) -> Arc<MetadataImage> {
@@ -230,11 +223,6 @@ impl Tiers {
         self.node.config.backup_key_file.is_some()
     }
 
-    /// No transaction outlives a restore, so their state isn't backed up.
-    fn backs_up_topic(&self, topic: &LocalTopic) -> bool {
-        self.backs_up() && topic.name.as_str() != TRANSACTIONS_TOPIC
-    }
-
     /// The topic's replicas that this node leads.
     fn led<'a>(
         &self,
@@ -245,28 +233,6 @@ impl Tiers {
         topic.partitions.values().filter(move |it| {
             image.partition(it.id()).is_some_and(|it| it.leader == node) && it.role().is_some()
         })
-    }
-
-    fn is_active_controller(&self) -> bool {
-        self.node.controller.active_broker() == self.node.controller.node
-    }
-
-    fn tick(&self) -> Duration {
-        TICK.min(Duration::from_millis(self.node.config.upload_interval_ms))
-    }
-
-    /// Reports how some work has ended. If the bucket as a whole is the problem, all work waits until it is solved.
-    fn report<T>(&self, activity: Activity, partition: Option<PartitionId>, outcome: &Result<T>) {
-        self.problems
-            .report(activity, partition.zip(Some(&*self.image())), outcome);
-        if let Err(TierError::Foreign(_) | TierError::Bucket(BucketError::Unavailable(_))) = outcome
-        {
-            self.is_ready.send_replace(false);
-        }
-    }
-
-    async fn ready(&self) {
-        _ = self.is_ready.subscribe().wait_for(|it| *it).await;
     }
 
     async fn commit(&self, command: RemoteCommand) -> Result<(), Refusal> {
@@ -287,13 +253,13 @@ fn runtime() -> Runtime {
 }
 
 /// Readers of old records yield to the others. Uploads don't, since those that fall behind must read from the disk.
-async fn start_download_thread() -> Handle {
+async fn start_download_thread() -> RuntimeHandle {
     let (sender, handle) = oneshot::channel();
     Arbiter::with_tokio_rt(runtime).spawn_fn(|| {
         if let Err(error) = platform().lower_thread_priority() {
             log::debug!("can't lower the priority of downloads: {error}");
         }
-        _ = sender.send(Handle::current());
+        _ = sender.send(RuntimeHandle::current());
     });
     handle.await.expect("a new arbiter runs its first task")
 }

@@ -5,10 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use super::job::{Job, Outcome};
-use super::{Result, TierError};
-use klamm_engine::tier::{Manifest, ObjectKind, ObjectName, Purpose, RemoteLog};
-use klamm_remote::BucketError;
+use super::Result;
+use super::job::Job;
+use klamm_engine::tier::{Manifest, ObjectKind, ObjectName, Outcome, Purpose, RemoteLog};
 
 impl Job<'_> {
     pub fn last_sequence(&self, listed: &BTreeMap<ObjectName, u64>) -> u64 {
@@ -30,7 +29,7 @@ impl Job<'_> {
             ..*self
         };
         let committed = match self.committed().await {
-            Err(TierError::Bucket(BucketError::Missing(_) | BucketError::Damaged(..))) => None,
+            Err(error) if error.is_damage() => None,
             opened => opened?,
         };
         let is_intact = committed

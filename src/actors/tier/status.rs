@@ -2,32 +2,40 @@
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
+
+use arc_swap::ArcSwapOption;
 
 use super::{Result, TierError, Tiers};
 use crate::log_limiter::LogLimiter;
 use crate::partition::{LocalTopic, PartitionHandle};
+use crate::status::{Gauges, gauge};
 use klamm_engine::metadata::MetadataImage;
+use klamm_engine::tier::{Chore, Failure, is_backed_up};
 use klamm_model::{ErrorCode, PartitionId, Timestamp, lock};
 use klamm_protocol::describe_remote::{RemotePartition, Response};
-use klamm_remote::BucketError;
 
 /// How long a failed read is shown.
 const READ_PROBLEM_AGE_MAX: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Activity {
-    Registration,
-    Transfer,
-    Scrub,
-    Snapshot,
-    Purge,
-    Read,
+    Chore(Chore),
+    Read(PartitionId),
 }
 
-/// The last error of each activity, until it succeeds.
+/// What the archiver and the readers publish. It can be read while the archiver hangs.
 #[derive(Default)]
-pub struct Problems(Mutex<BTreeMap<(Option<PartitionId>, Activity), Problem>>);
+pub struct Board {
+    /// The last error of each activity, until it succeeds.
+    problems: Mutex<BTreeMap<Activity, Problem>>,
+    /// The metadata that this node has backed up last.
+    pub saved: ArcSwapOption<MetadataImage>,
+    /// How many chores are on the agenda.
+    pub chores: AtomicUsize,
+}
 
 struct Problem {
     text: String,
@@ -38,31 +46,73 @@ struct Problem {
 }
 
 impl Activity {
-    fn failure(self) -> &'static str {
+    /// What its failure means, and for which partition.
+    fn failure(self) -> (&'static str, Option<PartitionId>) {
+        use Chore::*;
         match self {
-            Activity::Registration => "uploads are waiting for the bucket",
-            Activity::Transfer => "a transfer failed, and will be retried",
-            Activity::Scrub => "the check of its objects failed",
-            Activity::Snapshot => "the backup of the metadata failed",
-            Activity::Purge => "purging a deleted topic failed",
-            Activity::Read => "a client's read failed",
+            Activity::Chore(Register | Withdraw) => ("uploads are waiting for the bucket", None),
+            Activity::Chore(Transfer(id)) => ("a transfer failed, and will be retried", Some(id)),
+            Activity::Chore(Scrub(id)) => ("the check of its objects failed", Some(id)),
+            Activity::Chore(Snapshot) => ("the backup of the metadata failed", None),
+            Activity::Chore(Purge) => ("purging a deleted topic failed", None),
+            Activity::Read(id) => ("a client's read failed", Some(id)),
         }
     }
 }
 
-impl Problems {
-    /// Remembers and logs an error, or forgets the last one. The image has the partition's name.
-    pub(super) fn report<T>(
-        &self,
-        activity: Activity,
-        partition: Option<(PartitionId, &MetadataImage)>,
-        outcome: &Result<T>,
-    ) {
+impl Gauges for Board {
+    fn values(&self) -> Vec<(&'static str, i64)> {
+        let (chores, problems) = (self.chores.load(Relaxed), lock(&self.problems).len());
+        vec![("chores", gauge(chores)), ("problems", gauge(problems))]
+    }
+}
+
+impl Board {
+    pub fn failed_chores(&self) -> Vec<Chore> {
+        let problems = lock(&self.problems);
+        let chores = problems.keys().filter_map(|activity| match activity {
+            Activity::Chore(chore) => Some(*chore),
+            Activity::Read(_) => None,
+        });
+        chores.collect()
+    }
+
+    pub fn keeps_from_uploading(&self, id: PartitionId) -> bool {
+        !self
+            .texts([Chore::Register, Chore::Transfer(id)].map(Activity::Chore))
+            .is_empty()
+    }
+
+    fn drop_outdated(&self) {
+        lock(&self.problems).retain(|activity, problem| {
+            matches!(activity, Activity::Chore(_))
+                || problem.seen_at.elapsed() < READ_PROBLEM_AGE_MAX
+        });
+    }
+
+    fn texts(&self, activities: impl IntoIterator<Item = Activity>) -> Vec<String> {
+        let problems = lock(&self.problems);
+        let failed = activities
+            .into_iter()
+            .filter_map(|activity| problems.get(&activity));
+        failed.map(|problem| problem.text.clone()).collect()
+    }
+}
+
+impl Tiers {
+    /// Remembers and logs an error, or forgets the last one.
+    pub(super) fn report<T>(&self, activity: Activity, outcome: &Result<T>) {
         use ErrorCode::*;
-        let (key, mut problems) = ((partition.map(|it| it.0), activity), lock(&self.0));
+        let ((failure, partition), mut problems) = (activity.failure(), lock(&self.board.problems));
         let text = match outcome {
-            Ok(_) if problems.get(&key).is_some_and(|it| it.outlasts_success) => return,
-            Ok(_) => return drop(problems.remove(&key)),
+            Ok(_)
+                if problems
+                    .get(&activity)
+                    .is_some_and(|it| it.outlasts_success) =>
+            {
+                return;
+            }
+            Ok(_) => return drop(problems.remove(&activity)),
             // The log or the metadata have changed meanwhile, and the next attempt goes by that.
             Err(TierError::Refused(it))
                 if matches!(
@@ -77,58 +127,37 @@ impl Problems {
                 return;
             }
             Err(TierError::Refused(it)) if it.code == KafkaStorageError => {
-                format!("{}: {}", activity.failure(), it.message)
+                format!("{failure}: {}", it.message)
             }
-            Err(error) => format!("{}: {error}", activity.failure()),
+            Err(error) => format!("{failure}: {error}"),
         };
         let mut logged = problems
-            .remove(&key)
+            .remove(&activity)
             .map(|it| it.logged)
             .unwrap_or_default();
         if logged.allows() {
-            let name = partition.and_then(|(id, image)| image.name_of(id));
+            let name = partition.and_then(|id| self.image().name_of(id));
             log::error!(
                 "{}{text}",
                 String::from_iter(name.map(|it| format!("partition {it}: ")))
             );
         }
-        problems.insert(
-            key,
-            Problem {
-                text,
-                seen_at: Instant::now(),
-                logged,
-                outlasts_success: activity == Activity::Read
-                    && !matches!(outcome, Err(TierError::Bucket(BucketError::Unavailable(_)))),
-            },
-        );
+        let is_outage = outcome
+            .as_ref()
+            .is_err_and(|error| error.failure() == Failure::Unavailable);
+        let problem = Problem {
+            text,
+            seen_at: Instant::now(),
+            logged,
+            outlasts_success: matches!(activity, Activity::Read(_)) && !is_outage,
+        };
+        problems.insert(activity, problem);
     }
 
-    pub fn keeps_from_uploading(&self, id: PartitionId) -> bool {
-        let problems = lock(&self.0);
-        problems.contains_key(&(None, Activity::Registration))
-            || problems.contains_key(&(Some(id), Activity::Transfer))
-    }
-
-    fn drop_outdated(&self) {
-        lock(&self.0).retain(|(_, activity), it| {
-            *activity != Activity::Read || it.seen_at.elapsed() < READ_PROBLEM_AGE_MAX
-        });
-    }
-
-    fn of(&self, id: Option<PartitionId>) -> Vec<String> {
-        lock(&self.0)
-            .range((id, Activity::Registration)..=(id, Activity::Read))
-            .map(|(_, it)| it.text.clone())
-            .collect()
-    }
-}
-
-impl Tiers {
     /// The state of this node, and of the partitions that it leads in the wanted topics. It wakes no replica.
     pub fn describe(&self, is_wanted: impl Fn(&str) -> bool) -> Response {
         let (image, mut partitions) = (self.image(), Vec::new());
-        self.problems.drop_outdated();
+        self.board.drop_outdated();
         if self.reader.is_some() || image.remote().marker.is_some() {
             for (_, topic) in self
                 .node
@@ -143,11 +172,10 @@ impl Tiers {
                 );
             }
         }
-        let mut problems = self.problems.of(None);
-        let (key, remote) = (
-            self.reader.as_ref().and_then(|it| it.archive.key_id()),
-            image.remote(),
-        );
+        let mut problems = self
+            .board
+            .texts([Chore::Register, Chore::Snapshot, Chore::Purge].map(Activity::Chore));
+        let (key, remote) = (self.settings().key, image.remote());
         if let Some((other, _)) = remote
             .brokers
             .iter()
@@ -176,7 +204,13 @@ impl Tiers {
             backs_up: self.backs_up(),
             problems,
             metadata_saved_at: remote.snapshot.map_or(Timestamp::NONE, |it| it.at),
-            is_metadata_saved: self.is_active_controller() && self.has_saved(&image),
+            is_metadata_saved: self.node.controller.active_broker() == self.node.controller.node
+                && self
+                    .board
+                    .saved
+                    .load()
+                    .as_ref()
+                    .is_some_and(|saved| image.is_saved_as(saved)),
             partitions,
         }
     }
@@ -195,7 +229,10 @@ impl Tiers {
             .iter()
             .flat_map(|it| &it.origins)
             .map(|it| it.offsets.end - it.offsets.start);
-        let mut problems = self.problems.of(Some(id));
+        let chores = [Chore::Transfer(id), Chore::Scrub(id)].map(Activity::Chore);
+        let mut problems = self
+            .board
+            .texts(chores.into_iter().chain([Activity::Read(id)]));
         if self.backs_up()
             && topic.config.tier.is_some_and(|it| !it.is_copied)
             && remote.end().max(start) < end
@@ -206,27 +243,26 @@ impl Tiers {
             .remote()
             .log_to_reach(id, self.node.controller.node)
             .end();
-        (is_tiered || self.backs_up_topic(topic) || remote.restored_to.is_some()).then(|| {
-            RemotePartition {
-                topic: topic.name.to_string(),
-                partition: id.partition,
-                is_tiered,
-                start,
-                local_start: local.start,
-                uploaded_to: remote.end().max(start),
-                stable_end: end + -gauges.last_stable_offset_lag(),
-                end,
-                local_bytes: local.bytes,
-                remote_bytes: manifest.map_or(0, |it| it.bytes),
-                backlog_bytes: local.bytes_from(remote.end()),
-                complete_at: manifest
-                    .map(|it| it.complete_at)
-                    .filter(|it| it.0 > 0)
-                    .unwrap_or(Timestamp::NONE),
-                unreadable_offsets: (needed - end).max(0),
-                borrowed_offsets: borrowed.max().unwrap_or(0),
-                problems,
-            }
+        let is_in_backup = self.backs_up() && is_backed_up(topic.name.as_str());
+        (is_tiered || is_in_backup || remote.restored_to.is_some()).then(|| RemotePartition {
+            topic: topic.name.to_string(),
+            partition: id.partition,
+            is_tiered,
+            start,
+            local_start: local.start,
+            uploaded_to: remote.end().max(start),
+            stable_end: end + -gauges.last_stable_offset_lag(),
+            end,
+            local_bytes: local.bytes,
+            remote_bytes: manifest.map_or(0, |it| it.bytes),
+            backlog_bytes: local.bytes_from(remote.end()),
+            complete_at: manifest
+                .map(|it| it.complete_at)
+                .filter(|it| it.0 > 0)
+                .unwrap_or(Timestamp::NONE),
+            unreadable_offsets: (needed - end).max(0),
+            borrowed_offsets: borrowed.max().unwrap_or(0),
+            problems,
         })
     }
 }

@@ -1,10 +1,8 @@
 //! [`TieredLog`]: answers clients from a replica and from the bucket.
 //!
-//! The replica is always asked first, which checks the leader epoch. The pointer is read afterwards, so it covers whatever the
-//! replica has deleted. A failure of the store is KAFKA_STORAGE_ERROR, which clients retry. It is never OFFSET_OUT_OF_RANGE, after
-//! which they would skip records.
+//! The replica is always asked first, which checks the leader epoch. A failure of the store is KAFKA_STORAGE_ERROR, which clients
+//! retry. It is never OFFSET_OUT_OF_RANGE, after which they would skip records.
 
-use std::ops::Range;
 use std::time::Duration;
 
 use futures_util::future::{FutureExt, LocalBoxFuture};
@@ -17,7 +15,7 @@ use crate::partition::{
     ReadReply, TimestampedOffset,
 };
 use klamm_engine::metadata::remote::RemoteCommand;
-use klamm_engine::tier::{ObjectName, RemoteLog};
+use klamm_engine::tier::{Location, ObjectName, OffsetQuery, RemoteLog, Search};
 use klamm_model::{ErrorCode, Isolation, LeaderEpoch, Offset, Refusal, Timestamp};
 use klamm_protocol::list_offsets::{
     EARLIEST_PENDING_UPLOAD_TIMESTAMP, EARLIEST_TIMESTAMP, LATEST_TIERED_TIMESTAMP,
@@ -121,116 +119,65 @@ impl<'a> TieredLog<'a> {
 
     /// Corrects the replica's reply. Returns the manifest if only the bucket has the offset.
     fn locate(&self, offset: Offset, reply: &mut ReadReply) -> Option<ObjectName> {
-        let (image, id, local_start) = (
-            self.tiers.image(),
-            self.replica.id(),
-            reply.log_start_offset,
-        );
-        let remote = image.remote().log(id);
-        reply.log_start_offset = remote.log_start(local_start);
-        if offset >= local_start.max(reply.log_start_offset)
-            || reply
-                .found
-                .as_ref()
-                .is_err_and(|it| it.code != ErrorCode::OffsetOutOfRange)
+        let (image, id) = (self.tiers.image(), self.replica.id());
+        let (broker, local_start) = (self.tiers.node.controller.node, reply.log_start_offset);
+        reply.log_start_offset = image.remote().log(id).log_start(local_start);
+        if reply
+            .found
+            .as_ref()
+            .is_err_and(|refusal| refusal.code != ErrorCode::OffsetOutOfRange)
         {
             return None;
         }
-        // A follower can get its leader's start before the metadata that explain it.
-        let follows = image
-            .partition(id)
-            .is_some_and(|it| it.leader != self.tiers.node.controller.node);
-        let may_lag = follows
-            && remote.tier().is_none()
-            && image.topic(id.topic_id).is_some_and(|it| it.is_tiered());
-        let is_deleted = offset < reply.log_start_offset && !may_lag;
-        reply.found = Err(if is_deleted {
-            ErrorCode::OffsetOutOfRange
-        } else {
-            ErrorCode::OffsetNotAvailable
+        match image.locate(id, offset, broker, local_start) {
+            Location::Bucket(manifest) => return Some(manifest),
+            Location::Replica => {}
+            Location::Deleted => reply.found = Err(ErrorCode::OffsetOutOfRange.into()),
+            Location::Unknown => reply.found = Err(ErrorCode::OffsetNotAvailable.into()),
         }
-        .into());
-        remote
-            .tier()
-            .filter(|it| !is_deleted && offset < it.end)
-            .map(|it| it.name)
+        None
     }
 
     /// Like [`PartitionHandle::find_offset`]. A search in the bucket ends at the deadline.
     pub async fn find_offset(
         &self,
-        ask: FindOffset,
+        mut ask: FindOffset,
         deadline: Instant,
     ) -> Result<TimestampedOffset, Refusal> {
-        let time = ask.timestamp;
-        let asked = if time == EARLIEST_PENDING_UPLOAD_TIMESTAMP && self.is_tiered() {
-            EARLIEST_TIMESTAMP
-        } else {
-            time
+        let query = match ask.timestamp {
+            EARLIEST_TIMESTAMP => OffsetQuery::Earliest,
+            LATEST_TIERED_TIMESTAMP => OffsetQuery::LatestTiered,
+            EARLIEST_PENDING_UPLOAD_TIMESTAMP => OffsetQuery::EarliestPendingUpload,
+            MAX_TIMESTAMP => OffsetQuery::LargestTimestamp,
+            time @ Timestamp(0..) => OffsetQuery::AtOrAfter(time),
+            _ => OffsetQuery::Local,
         };
-        let local = self
-            .replica
-            .find_offset(FindOffset {
-                timestamp: asked,
-                ..ask
-            })
-            .await?;
-        let (local_start, remote) = (self.replica.gauges().log_start(), self.remote());
-        let start = remote.log_start(local_start);
-        let at = |offset, epoch: Option<LeaderEpoch>| TimestampedOffset {
-            offset,
-            timestamp: Timestamp::NONE,
-            leader_epoch: epoch.unwrap_or(LeaderEpoch::NONE),
+        if query == OffsetQuery::EarliestPendingUpload && self.is_tiered() {
+            ask.timestamp = EARLIEST_TIMESTAMP;
+        }
+        let local = self.replica.find_offset(ask).await?;
+        let local_start = self.replica.gauges().log_start();
+        let (answer, search) = self.remote().find_offset(query, local, local_start);
+        let Some(search) = search else {
+            return Ok(answer);
         };
-        // The replica follows a deletion a moment after the metadata.
-        let local = if (Offset::ZERO..start).contains(&local.offset) {
-            at(start, None)
-        } else {
-            local
-        };
-        let Some(tier) = remote.tier() else {
-            return Ok(local);
-        };
-        Ok(match time {
-            EARLIEST_TIMESTAMP if start < local.offset => {
-                at(start, tier.first_epoch.filter(|_| tier.start == start))
-            }
-            LATEST_TIERED_TIMESTAMP if tier.end > start => at(tier.end + -1, tier.last_epoch),
-            EARLIEST_PENDING_UPLOAD_TIMESTAMP => at(remote.end(), None),
-            MAX_TIMESTAMP | Timestamp(0..) if start < local_start => {
-                // Of equal timestamps, the first counts.
-                let least = if time == MAX_TIMESTAMP {
-                    local.timestamp
-                } else {
-                    time
-                };
-                if tier.newest < Some(least) {
-                    return Ok(local);
-                }
-                let found = timeout_at(
-                    deadline,
-                    Box::pin(self.search(tier.name, time, start..local_start)),
-                )
-                .await;
-                let found = self.reported(found.map_err(|_| ErrorCode::RequestTimedOut)?)?;
-                found.filter(|it| it.timestamp >= least).unwrap_or(local)
-            }
-            _ => local,
-        })
+        let found = timeout_at(deadline, Box::pin(self.search(search, query))).await;
+        let found = self.reported(found.map_err(|_| ErrorCode::RequestTimedOut)?)?;
+        Ok(found.unwrap_or(answer))
     }
 
     async fn search(
         &self,
-        manifest: ObjectName,
-        time: Timestamp,
-        offsets: Range<Offset>,
+        search: Search,
+        query: OffsetQuery,
     ) -> Result<Option<TimestampedOffset>> {
-        let partition = self.open(manifest).await?;
-        let time = match time {
-            MAX_TIMESTAMP => partition.max_timestamp(offsets.clone()).await?,
-            time => time,
+        let partition = self.open(search.manifest).await?;
+        let time = match query {
+            OffsetQuery::AtOrAfter(time) => time,
+            _ => partition.max_timestamp(search.offsets.clone()).await?,
         };
-        Ok(partition.find_time(time, offsets).await?)
+        let found = partition.find_time(time, search.offsets).await?;
+        Ok(found.filter(|record| record.timestamp >= search.least))
     }
 
     /// Like [`PartitionHandle::find_epoch_end`]. Without the store, an earlier epoch ends at the local start, which lets its
@@ -335,10 +282,8 @@ impl<'a> TieredLog<'a> {
 
     /// Kafka's responses have no room for the object's name, so operators get it.
     fn reported<T>(&self, outcome: Result<T>) -> Result<T, Refusal> {
-        let partition = (self.replica.id(), &*self.tiers.image());
         self.tiers
-            .problems
-            .report(Activity::Read, Some(partition), &outcome);
+            .report(Activity::Read(self.replica.id()), &outcome);
         Ok(outcome?)
     }
 }

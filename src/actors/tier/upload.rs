@@ -8,13 +8,13 @@ use futures_util::{TryStreamExt, stream};
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, sleep_until};
 
-use super::job::{Job, Outcome};
+use super::job::Job;
 use super::{Result, TierError, storage_error};
 use crate::partition::{FirstBatch, ReadStable, SurveyLog};
-use klamm_engine::tier::{Manifest, ObjectKind};
+use klamm_engine::tier::{Manifest, ObjectKind, Outcome};
 use klamm_model::{Offset, lock};
 use klamm_record::BatchHeader;
-use klamm_remote::{BucketError, CHUNK_BYTES, OBJECT_BYTES, ObjectBuilder};
+use klamm_remote::{CHUNK_BYTES, OBJECT_BYTES, ObjectBuilder};
 
 /// How many objects of the full size a node has in memory.
 const OBJECTS_IN_MEMORY: usize = 3;
@@ -89,17 +89,13 @@ impl Job<'_> {
         {
             return match policy.needs_maintenance(remote, &survey.log) {
                 true => self.maintain().await,
-                false => Ok(Outcome::Lagging),
+                false => Ok(Outcome::Lagging(policy.config.clone())),
             };
         }
         let mut committed = match self.committed().await {
             Err(_) if self.emptied().is_some() => self.emptied(),
             // The log still has everything that a backup has.
-            Err(TierError::Bucket(BucketError::Missing(_) | BucketError::Damaged(..)))
-                if replaces_backup =>
-            {
-                None
-            }
+            Err(error) if error.is_damage() && replaces_backup => None,
             found => found?
                 .filter(|_| survey.agrees && !remote.is_suspect)
                 .map(|it| Manifest::clone(&it.manifest)),

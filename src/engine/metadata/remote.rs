@@ -112,11 +112,7 @@ impl RemoteState {
     /// The pointer that a broker's log must reach before it serves as leader. One without backups ignores an old backup.
     pub fn log_to_reach(&self, id: PartitionId, leader: BrokerId) -> &RemoteLog {
         let log = self.log(id);
-        let is_optional =
-            |it: &ManifestSummary| it.purpose == Purpose::Backup && it.origins.is_empty();
-        match log.manifest.as_ref().is_some_and(is_optional)
-            && !matches!(self.brokers.get(&leader), Some(Some(_)))
-        {
+        match log.is_copy() && !matches!(self.brokers.get(&leader), Some(Some(_))) {
             true => &RemoteLog::NONE,
             false => log,
         }

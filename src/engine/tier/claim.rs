@@ -2,6 +2,7 @@
 //!
 //! Before a broker commits or deletes objects, it commits a new claim, and then writes an object with that name. So a claim in the
 //! bucket that the metadata don't have comes from another history, whose objects this one would take for garbage.
+//! However recent a copy of the disks is, it lacks the claim for whatever the original has begun since.
 
 use std::fmt;
 
@@ -29,6 +30,72 @@ impl Claim {
             run: u64::from_str_radix(run, 16).ok()?,
             number: number.parse().ok()?,
         })
+    }
+}
+
+/// A node's claims, of which it writes one at a time. All work that waits at that time shares the next claim.
+pub struct Claims<Waiter> {
+    last: Claim,
+    attempt: Attempt,
+    /// Each needs a claim with a higher number than its own.
+    waiters: Vec<(u64, Waiter)>,
+}
+
+#[derive(PartialEq)]
+enum Attempt {
+    Running,
+    Succeeded,
+    Failed,
+}
+
+impl<Waiter> Claims<Waiter> {
+    pub(super) fn new(broker: BrokerId, run: u64) -> Self {
+        Claims {
+            last: Claim {
+                broker,
+                run,
+                number: 0,
+            },
+            attempt: Attempt::Failed,
+            waiters: Vec::new(),
+        }
+    }
+
+    /// How many claims have been begun.
+    pub fn count(&self) -> u64 {
+        self.last.number
+    }
+
+    /// Asks for a claim that is begun after now, or after an earlier [`count`](Self::count). Returns the waiter if such a claim
+    /// is already written.
+    pub fn ask(&mut self, after: Option<u64>, waiter: Waiter) -> Option<Waiter> {
+        let after = after.unwrap_or(self.count());
+        if self.attempt == Attempt::Succeeded && self.count() > after {
+            return Some(waiter);
+        }
+        self.waiters.push((after, waiter));
+        None
+    }
+
+    /// The claim to write now, if work is waiting for one.
+    pub fn begin(&mut self) -> Option<Claim> {
+        (self.attempt != Attempt::Running && !self.waiters.is_empty()).then(|| {
+            self.attempt = Attempt::Running;
+            self.last.number += 1;
+            self.last
+        })
+    }
+
+    /// Returns the waiters that get this outcome.
+    pub fn finish<E>(&mut self, outcome: &Result<(), E>) -> Vec<Waiter> {
+        self.attempt = match outcome {
+            Ok(()) => Attempt::Succeeded,
+            Err(_) => Attempt::Failed,
+        };
+        let served = self
+            .waiters
+            .extract_if(.., |(after, _)| *after < self.last.number);
+        served.map(|(_, waiter)| waiter).collect()
     }
 }
 

@@ -1,4 +1,4 @@
-//! Tiered storage and backups: what a partition has in the bucket, and what its leader does about it next (ADR 0061).
+//! Tiered storage and backups: what a partition has in the bucket, and what a node does about it next (ADR 0061).
 //!
 //! A leader uploads immutable data objects, then a [`Manifest`] that lists them, and then commits a small pointer to it
 //! in the metadata, the [`RemoteLog`]. Only the current leader can commit, and only a later sequence number. So the
@@ -9,16 +9,29 @@
 //! | Local retention deletes only what a committed manifest has | [`RemoteLog::tiered_end`] |
 //! | A leader that lacks uploaded records gets them back before it serves | [`RemoteLog::recovery`] |
 //! | An upload continues the manifest only if the log agrees with it | [`Policy::base_for_upload`] |
-//! | An object is deleted only if no later manifest can list it | [`Manifest::names`], [`RemoteLog::has_passed`] |
+//! | An object is deleted only if no later manifest can list it | [`RemoteLog::garbage`] |
+//! | Each commit and each deletion follows a new claim | [`Claims`] |
+//! | A consumer skips only deleted records | [`Location`] |
+//! | Nothing else uses the bucket while a node is in doubt about it | [`Archiving`] |
 
+mod agenda;
+mod archiving;
 mod claim;
+mod collector;
 mod manifest;
 mod name;
 mod policy;
+mod purges;
+mod reading;
 mod remote_log;
+mod snapshots;
 
-pub use claim::Claim;
+pub use agenda::{Chore, RETRY_BACKOFF};
+pub use archiving::{Archiving, Failure, Outcome, Settings, View, Work};
+pub use claim::{Claim, Claims};
+pub use collector::Sweep;
 pub use manifest::{DataObject, Manifest, Origin, Page};
 pub use name::{ObjectKind, ObjectName};
-pub use policy::{LocalLog, Policy, Task};
+pub use policy::{LocalLog, Policy, Task, is_backed_up};
+pub use reading::{Location, OffsetQuery, Search};
 pub use remote_log::{KeyId, ManifestSummary, Purpose, Recovery, RemoteLog};

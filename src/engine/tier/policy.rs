@@ -1,6 +1,8 @@
 //! [`Policy`]: when a partition's leader uploads, and what it lets expire.
 
-use klamm_model::{Offset, Timestamp};
+use std::sync::Arc;
+
+use klamm_model::{Offset, TRANSACTIONS_TOPIC, Timestamp};
 
 use super::{KeyId, Manifest, ManifestSummary, Purpose, RemoteLog};
 use crate::metadata::TopicConfig;
@@ -45,10 +47,9 @@ pub enum Task {
 }
 
 /// The rules for one topic, at one moment.
-#[derive(Clone, Copy)]
-pub struct Policy<'a> {
+pub struct Policy {
     /// The topic's configs.
-    pub config: &'a TopicConfig,
+    pub config: Arc<TopicConfig>,
     /// The key for its data objects, if they are to be encrypted.
     pub key: Option<KeyId>,
     /// Whether the node makes backups.
@@ -65,6 +66,11 @@ pub struct Policy<'a> {
     pub retention_time: Timestamp,
 }
 
+/// Whether a backup has this topic. No transaction outlives a restore, so their state is left out.
+pub fn is_backed_up(topic: &str) -> bool {
+    topic != TRANSACTIONS_TOPIC
+}
+
 impl LocalLog {
     /// About how much of it is above this offset.
     pub fn bytes_from(&self, offset: Offset) -> u64 {
@@ -74,7 +80,7 @@ impl LocalLog {
     }
 }
 
-impl Policy<'_> {
+impl Policy {
     /// `None` if the topic isn't uploaded.
     pub fn purpose(&self) -> Option<Purpose> {
         match &self.config.tier {

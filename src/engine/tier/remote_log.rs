@@ -1,9 +1,9 @@
 //! [`RemoteLog`]: the metadata's pointer to what a partition has in the bucket.
 
-use klamm_model::{LeaderEpoch, LogSummary, Offset, Timestamp};
+use klamm_model::{Collect, LeaderEpoch, LogSummary, Offset, Timestamp};
 use serde::{Deserialize, Serialize};
 
-use super::{ObjectName, Origin};
+use super::{Manifest, ObjectName, Origin};
 use crate::replica::Epochs;
 
 /// It answers all questions that need no records, so that they cost no request to the store.
@@ -36,7 +36,7 @@ pub enum Purpose {
 #[serde(transparent)]
 pub struct KeyId(pub u64);
 
-/// The outline of a [`Manifest`](super::Manifest).
+/// The outline of a [`Manifest`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ManifestSummary {
     /// The manifest's object.
@@ -115,6 +115,19 @@ impl RemoteLog {
         !self.is_suspect
             && name.sequence <= self.sequence
             && self.manifest.as_ref().is_none_or(|it| it.name != name)
+    }
+
+    /// Tells which objects can be deleted, given this pointer's manifest.
+    pub fn garbage(&self, manifest: Option<&Manifest>) -> impl Fn(ObjectName) -> bool + '_ {
+        let needed = manifest.into_iter().flat_map(Manifest::names).collect_set();
+        move |name| self.has_passed(name) && !needed.contains(&name)
+    }
+
+    /// Whether the bucket has only a copy of the leader's log, so that missing objects can be uploaded again.
+    pub fn is_copy(&self) -> bool {
+        (self.manifest.as_ref()).is_some_and(|manifest| {
+            manifest.purpose == Purpose::Backup && manifest.origins.is_empty()
+        })
     }
 
     /// Whether the log has another record where the manifest ends.

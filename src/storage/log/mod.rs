@@ -81,6 +81,7 @@ pub use direct::TailCache;
 pub use error::{AppendError, LogError};
 pub use files::{Excerpt, Fingerprints, Gap, Known, LogFiles, Patch, Scan, Source, Survey};
 pub use inspect::{BadBytes, InspectedBatch, inspect};
+pub use klamm_model::TimestampedOffset;
 pub use producer_state::ActiveProducer;
 pub use read::{Extent, FirstBatch, ReadPlan, ReadableBytes, Verification, VerifiedBatches};
 pub use recovery::Expected;
@@ -89,7 +90,7 @@ pub use retention::RemovalJob;
 pub(crate) use salvage::{copy_readable, read_readable};
 pub(crate) use start_file::record_start;
 pub use sync::{SyncJob, SyncPoint};
-pub use timestamps::{TimeLookup, TimestampQuery, TimestampedOffset};
+pub use timestamps::{TimeLookup, TimestampQuery};
 pub(crate) use torn::is_one_bit;
 pub use transactions::{
     AbortedBatches, AbortedTransaction, AbortedTransactions, MarkerIs, OPEN_TRANSACTIONS_MAX,

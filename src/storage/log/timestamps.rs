@@ -13,19 +13,8 @@ use super::segment::{LOG_SUFFIX, LargestTimestamp, OffsetPosition, SealedSegment
 use super::{Log, LogError};
 use crate::fs::{File, FileSystem};
 use crate::lease::Lease;
-use klamm_model::{LeaderEpoch, Offset, Timestamp};
+use klamm_model::{Offset, Timestamp, TimestampedOffset};
 use klamm_record::{Batch, BatchHeader};
-
-/// The place and the timestamp of a record.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct TimestampedOffset {
-    /// The record's offset.
-    pub offset: Offset,
-    /// The record's timestamp.
-    pub timestamp: Timestamp,
-    /// The epoch of the leader that wrote the record.
-    pub leader_epoch: LeaderEpoch,
-}
 
 /// The record to look for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -19,8 +19,7 @@ type Handled = HashMap<(String, String), u64>;
 pub struct Args {
     /// Only actors of this kind: connection, http_connection, peer_connection, peer_link, partition_leader,
     /// partition_follower, group_coordinator, transaction_coordinator, share_coordinator, share_partition,
-    /// controller, guardian, service, connector,
-    /// connector_task
+    /// controller, guardian, service, archiver, connector, connector_task
     #[arg(long)]
     kind: Option<String>,
     /// The broker's ID [default: the broker that --bootstrap connects to]

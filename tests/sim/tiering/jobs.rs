@@ -1,4 +1,4 @@
-//! What the service for tiering does. A job is a list of requests, between which anything may happen.
+//! What a leader's archiver does. A job is a list of requests, between which anything may happen.
 
 use klamm::engine::metadata::MetadataCommand;
 use klamm::engine::metadata::remote::RemoteCommand;
@@ -101,9 +101,9 @@ impl World {
         is_accepted
     }
 
-    pub fn policy<'a>(&self, view: &'a View) -> Policy<'a> {
+    pub fn policy(&self, view: &View) -> Policy {
         Policy {
-            config: &view.config,
+            config: view.config.clone(),
             key: None,
             backs_up: self.backs_up,
             keeps_backups: self.backs_up,

@@ -1,7 +1,7 @@
 //! The state of a run, and the events that its seed chooses.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::rc::Rc;
+use std::sync::Arc;
 
 use klamm::engine::metadata::remote::RemoteCommand;
 use klamm::engine::metadata::{MetadataCommand, TopicConfig};
@@ -33,7 +33,7 @@ pub struct World {
     pub elects_uncleanly: bool,
     pub metadata: Metadata,
     /// The topic's configs without tiering, and with it.
-    configs: [Rc<TopicConfig>; 2],
+    configs: [Arc<TopicConfig>; 2],
     pub replicas: [Replica; NODES],
     /// The in-sync followers, each with the offset up to which it has the leader's log.
     pub in_sync: BTreeMap<usize, Offset>,
@@ -54,7 +54,7 @@ pub struct View {
     pub leader: usize,
     pub epoch: LeaderEpoch,
     pub remote: RemoteLog,
-    pub config: Rc<TopicConfig>,
+    pub config: Arc<TopicConfig>,
 }
 
 /// Its name, its weight, and what it does on a node.
@@ -101,7 +101,7 @@ impl World {
             limits.map(|(name, values)| (name.to_owned(), values[rng.below(3)].to_owned()));
         let configs = [false, true].map(|is_on| {
             let set = limits.iter().cloned().chain([tiering(is_on)]).collect();
-            Rc::new(TopicConfig::resolve(&set, &metadata.defaults()))
+            Arc::new(TopicConfig::resolve(&set, &metadata.defaults()))
         });
         let now = Timestamp(1);
         let open = |node| Replica::open(node, FaultyFs::new(rng.number()), metadata.newest(), now);

@@ -4,6 +4,7 @@ use super::super::LogConfig;
 use super::super::tests::{append, config, open, read_all_from};
 use super::*;
 use crate::fs::{FaultyFs, Random};
+use klamm_model::LeaderEpoch;
 use klamm_record::{BatchBuilder, Codec, ProducerStamp, TimestampType};
 
 fn batch(times: &[i64], codec: Codec) -> Batch {

@@ -50,6 +50,7 @@ export function treeOf(node) {
     kindFolder('Transaction coordinators', 'transaction_coordinator'),
     kindFolder('Queues', 'share_coordinator', 'share_partition'),
     folder('Connectors', connectors, beyondLimit('connector', 'connector_task')),
+    kindFolder('Bucket', 'archiver'),
     kindFolder('Services', 'service'),
   ].filter((it) => it.actor || it.children.length > 0);
 }

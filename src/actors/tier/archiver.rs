@@ -1,0 +1,279 @@
+//! [`Archiver`]: the actor that does a node's work in the bucket. [`Archiving`] decides, and each piece of [`Work`] is a future
+//! of this actor.
+//!
+//! It looks for partitions with work in their gauges and pointers alone, so an idle partition costs no wake-up and no request.
+
+use std::cell::Cell;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::{Duration, Instant};
+
+use actix::prelude::*;
+use futures_util::future::{LocalBoxFuture, OptionFuture};
+use tokio::sync::oneshot;
+
+use super::job::Job;
+use super::status::Activity;
+use super::{Result, Tiers};
+use crate::partition::PartitionHandle;
+use crate::status::State;
+use klamm_engine::metadata::MetadataImage;
+use klamm_engine::tier::{Archiving, Chore, Outcome, Policy, Task, View, Work};
+use klamm_model::{Now, PartitionId, Timestamp, Uptime};
+
+/// With very many partitions, the pause between scans is this many times as long as a scan.
+const PAUSE_FACTOR: u32 = 100;
+
+type Running = LocalBoxFuture<'static, Result<Outcome>>;
+
+pub struct Archiver {
+    tiers: Arc<Tiers>,
+    core: Archiving<oneshot::Sender<Result<()>>>,
+    tick: Duration,
+    /// When the earliest timer for the core's deadline fires.
+    alarm: Uptime,
+    /// A marker of this node that the cluster may not have accepted.
+    own_marker: Rc<Cell<Option<u64>>>,
+}
+
+/// An operator wants everything uploaded that is waiting for the interval.
+#[derive(Message)]
+#[rtype(result = "()")]
+pub struct StartBackup;
+
+/// A snapshot of this image is committed.
+#[derive(Message)]
+#[rtype(result = "()")]
+pub struct Saved(pub Arc<MetadataImage>);
+
+/// Work waits for a claim, as in [`Claims::ask`](klamm_engine::tier::Claims::ask).
+#[derive(Message)]
+#[rtype(result = "()")]
+pub struct AskClaim {
+    pub after: Option<u64>,
+    pub reply: oneshot::Sender<Result<()>>,
+}
+
+impl Archiver {
+    /// Runs an archiver until it fails. Dropping the future stops it.
+    pub async fn run(tiers: Arc<Tiers>) -> Result<(), &'static str> {
+        let (handle, context) = (tiers.archiver.clone(), Context::new());
+        if handle.status().state() != State::Starting {
+            handle.status().restarting();
+        }
+        handle.connect(context.address());
+        #[cfg(feature = "chaos")]
+        (handle.status().faults).connect(context.address().recipient());
+        let settings = tiers.settings();
+        let mut core = Archiving::new(settings, fastrand::u64(..), Now::read());
+        // An earlier archiver's problems are shown until their chores succeed.
+        for chore in tiers.board.failed_chores() {
+            core.add(chore);
+        }
+        let archiver = Archiver {
+            tiers,
+            core,
+            tick: Duration::from_millis(settings.tick_ms() as u64),
+            alarm: Uptime::NEVER,
+            own_marker: Rc::default(),
+        };
+        context.into_future(archiver).await;
+        Err("its actor stopped")
+    }
+
+    fn view(&self) -> View {
+        View {
+            image: self.tiers.image(),
+            controller: self.tiers.node.controller.active_broker(),
+            now: Now::read(),
+        }
+    }
+
+    /// Adds the partitions that have work to do, and refuses writes where the backlog would fill the disk.
+    fn scan(&mut self, context: &mut Context<Self>) {
+        let (tiers, view, began) = (self.tiers.clone(), self.view(), Instant::now());
+        tiers.reader.iter().for_each(|reader| reader.drop_unused());
+        let is_disk_full = tiers.node.log_dir.space().is_ok_and(|space| {
+            space.without_reserve().used_percent() >= tiers.node.config.backlog_disk_percent_max
+        });
+        for (name, topic) in tiers.node.partitions.current().topics() {
+            let policy = self.core.policy(&view, name.as_str(), topic.config.clone());
+            for replica in tiers.led(&view.image, topic) {
+                let (id, task) = (replica.id(), self.task(&view.image, &policy, replica));
+                let has_backlog = matches!(task, Some(Task::Upload | Task::Reconcile));
+                let is_full = is_disk_full && has_backlog && tiers.board.keeps_from_uploading(id);
+                replica.gauges().set_backlog_full(is_full);
+                if task.is_some() {
+                    self.core.add(Chore::Transfer(id));
+                }
+            }
+        }
+        context.run_later(self.tick.max(began.elapsed() * PAUSE_FACTOR), Self::scan);
+        self.proceed(context);
+    }
+
+    /// Starts whatever is due, and sets the alarm.
+    fn proceed(&mut self, context: &mut Context<Self>) {
+        let view = self.view();
+        while let Some((chore, work)) = self.core.start(&view) {
+            let running = self.carry_out(work, &view).into_actor(self);
+            context.spawn(running.map(move |outcome, archiver, context| {
+                archiver.tiers.report(Activity::Chore(chore), &outcome);
+                let outcome = outcome.map_err(|error| error.failure());
+                archiver.core.finish(chore, outcome, Uptime::now());
+                archiver.proceed(context);
+            }));
+        }
+        self.begin_claim(context);
+        (self.tiers.board.chores).store(self.core.chore_count(), Relaxed);
+        let deadline = self.core.deadline();
+        if deadline < self.alarm {
+            self.alarm = deadline;
+            let delay = Duration::from_millis((deadline - view.now.uptime).max(0) as u64);
+            context.run_later(delay, move |archiver, context| {
+                if archiver.alarm == deadline {
+                    archiver.alarm = Uptime::NEVER;
+                    archiver.proceed(context);
+                }
+            });
+        }
+    }
+
+    fn begin_claim(&mut self, context: &mut Context<Self>) {
+        let Some(claim) = self.core.claims.begin() else {
+            return;
+        };
+        let tiers = self.tiers.clone();
+        let writing = async move { tiers.write_claim(claim).await }.into_actor(self);
+        context.spawn(writing.map(|written, archiver, context| {
+            for waiter in archiver.core.claims.finish(&written) {
+                _ = waiter.send(written.clone());
+            }
+            archiver.begin_claim(context);
+        }));
+    }
+
+    fn carry_out(&mut self, work: Work, view: &View) -> Running {
+        let (tiers, own_marker) = (self.tiers.clone(), self.own_marker.clone());
+        let transfer = match work {
+            Work::Transfer(partition) => self.transfer(partition, view),
+            _ => None,
+        };
+        Box::pin(async move {
+            match work {
+                Work::Nothing => return Ok(Outcome::Idle),
+                Work::Transfer(_) => {
+                    return OptionFuture::from(transfer)
+                        .await
+                        .unwrap_or(Ok(Outcome::Idle));
+                }
+                Work::Register => tiers.register(&own_marker).await?,
+                Work::Withdraw => tiers.withdraw().await?,
+                Work::Sweep(sweep) => tiers.scrub(sweep).await?,
+                Work::Snapshot => tiers.take_snapshot().await?,
+                Work::WarnOfExpiry => log::warn!(
+                    "no node has remote.backup_key_file any more, so the backup will be deleted after \
+                     remote.delete_delay_ms"
+                ),
+                Work::ExpireBackup => tiers.delete_snapshots().await?,
+                Work::Purge(topic) => return Ok(Outcome::Purged(topic, tiers.purge(topic).await?)),
+                Work::Commit(command) => {
+                    tiers.commit(command).await?;
+                    return Ok(Outcome::Unfinished);
+                }
+            }
+            Ok(Outcome::Finished)
+        })
+    }
+
+    /// `None` if another node leads the partition by now, or nothing is left to do.
+    fn transfer(&mut self, id: PartitionId, view: &View) -> Option<Running> {
+        let (tiers, image) = (self.tiers.clone(), view.image.clone());
+        let directory = Arc::clone(&tiers.node.partitions.current());
+        let (partition, name) = (
+            image.partition(id)?,
+            image.topic(id.topic_id)?.name.as_str(),
+        );
+        let (epoch, is_leader) = (
+            partition.leader_epoch,
+            partition.leader == tiers.node.controller.node,
+        );
+        let replica = directory.by_id(&id).filter(|_| is_leader)?.clone();
+        let policy = self
+            .core
+            .policy(view, name, directory.topic_of(&image, name)?.config.clone());
+        let task = self.task(&image, &policy, &replica)?;
+        Some(Box::pin(async move {
+            let job = Job {
+                tiers: &tiers,
+                reader: tiers.reader()?,
+                replica: &replica,
+                epoch,
+                remote: image.remote().log(id),
+                policy: &policy,
+            };
+            job.run(task).await
+        }))
+    }
+
+    fn task(
+        &self,
+        image: &MetadataImage,
+        policy: &Policy,
+        replica: &PartitionHandle,
+    ) -> Option<Task> {
+        let remote = image.remote().log(replica.id());
+        let local = replica.gauges().local_log(remote.end());
+        let is_asleep = || replica.status().state() == State::Sleeping;
+        self.core
+            .task(replica.id(), policy, remote, &local, is_asleep)
+    }
+}
+
+impl Actor for Archiver {
+    type Context = Context<Self>;
+
+    fn started(&mut self, context: &mut Context<Self>) {
+        context.set_mailbox_capacity(self.tiers.archiver.mailbox_capacity());
+        self.scan(context);
+    }
+}
+
+impl Handler<StartBackup> for Archiver {
+    type Result = ();
+
+    fn handle(&mut self, _: StartBackup, _: &mut Context<Self>) {
+        self.tiers.archiver.status().message_handled();
+        self.core.request_backup(Timestamp::now());
+    }
+}
+
+impl Handler<Saved> for Archiver {
+    type Result = ();
+
+    fn handle(&mut self, Saved(image): Saved, _: &mut Context<Self>) {
+        self.tiers.board.saved.store(Some(image.clone()));
+        self.core.saved(image);
+    }
+}
+
+impl Handler<AskClaim> for Archiver {
+    type Result = ();
+
+    fn handle(&mut self, AskClaim { after, reply }: AskClaim, context: &mut Context<Self>) {
+        match self.core.claims.ask(after, reply) {
+            Some(reply) => _ = reply.send(Ok(())),
+            None => self.begin_claim(context),
+        }
+    }
+}
+
+#[cfg(feature = "chaos")]
+impl Handler<crate::chaos::Fault> for Archiver {
+    type Result = ();
+
+    fn handle(&mut self, fault: crate::chaos::Fault, context: &mut Context<Self>) {
+        crate::chaos::apply(fault, self, context);
+    }
+}

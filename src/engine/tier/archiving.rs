@@ -1,0 +1,321 @@
+//! [`Archiving`]: decides what a node does in the bucket, and when.
+//!
+//! Its actor asks for [`Work`], carries it out, and reports the outcome. After the store has failed or has turned out to be
+//! foreign, all other chores wait for a new registration, so that not every partition has to try.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use klamm_model::{
+    BrokerId, CONNECT_TOPIC, Now, PartitionId, SCHEMAS_TOPIC, SettledClock, Timestamp, TopicId,
+    Uptime,
+};
+
+use super::agenda::{Agenda, Chore, Lane};
+use super::collector::{Collector, Sweep};
+use super::purges::Purges;
+use super::snapshots::{CHANGE_DELAY_MS, Snapshots};
+use super::{Claims, KeyId, LocalLog, Policy, RemoteLog, Task};
+use crate::metadata::remote::RemoteCommand;
+use crate::metadata::{MetadataImage, TopicConfig};
+
+/// How often a node looks for work, unless the upload interval is shorter.
+const TICK_MS: i64 = 1000;
+
+/// A node's part of `[remote]`.
+#[derive(Clone, Copy, Debug)]
+pub struct Settings {
+    /// The node.
+    pub broker: BrokerId,
+    /// Its backup key, if it makes backups.
+    pub key: Option<KeyId>,
+    /// How long a record may wait for its upload.
+    pub upload_interval_ms: i64,
+    /// How long garbage stays for the readers of earlier manifests.
+    pub garbage_delay_ms: i64,
+    /// How long a deleted topic can be restored.
+    pub delete_delay_ms: i64,
+    /// How often each partition's objects are checked.
+    pub scrub_interval_ms: u64,
+}
+
+/// What a node knows at one moment.
+pub struct View {
+    /// Its metadata, which may be behind.
+    pub image: Arc<MetadataImage>,
+    /// The broker that it takes for the active controller.
+    pub controller: BrokerId,
+    /// The time.
+    pub now: Now,
+}
+
+/// What a chore does in its turn.
+#[derive(Clone, Debug)]
+pub enum Work {
+    /// Nothing is due any more.
+    Nothing,
+    /// Find the cluster's marker and no foreign claim in the bucket, and commit that.
+    Register,
+    /// Make all pointers suspect, and unregister.
+    Withdraw,
+    /// Ask for the partition's [`task`](Archiving::task), and do it.
+    Transfer(PartitionId),
+    /// List a partition's folder.
+    Sweep(Sweep),
+    /// Write a snapshot of the metadata, and report it with [`Archiving::saved`].
+    Snapshot,
+    /// Tell the operator that the backup will be deleted.
+    WarnOfExpiry,
+    /// Delete all snapshots.
+    ExpireBackup,
+    /// Delete all objects of a topic.
+    Purge(TopicId),
+    /// Change the metadata.
+    Commit(RemoteCommand),
+}
+
+/// How [`Work`] has succeeded.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Outcome {
+    /// There was nothing to do.
+    Idle,
+    /// The chore is done.
+    Finished,
+    /// The chore needs another turn.
+    Unfinished,
+    /// The records wait for `remote.copy.lag.*` of these configs.
+    Lagging(Arc<TopicConfig>),
+    /// The topic's folder had this many objects.
+    Purged(TopicId, usize),
+}
+
+/// How [`Work`] has failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Failure {
+    /// The store didn't answer.
+    Unavailable,
+    /// The bucket isn't the cluster's, or another history of the cluster has written to it.
+    Foreign,
+    /// Only this chore has a problem.
+    Own,
+}
+
+/// What the node believes of its bucket.
+#[derive(Clone, Copy, PartialEq)]
+enum Access {
+    Open,
+    InDoubt,
+    /// The cluster is yet to be told.
+    Foreign,
+    Withdrawn,
+}
+
+/// The state machine of a node's archiver. A `Waiter` is work that waits for a claim.
+pub struct Archiving<Waiter> {
+    /// Work asks for a claim before it commits or deletes objects.
+    pub claims: Claims<Waiter>,
+    settings: Settings,
+    access: Access,
+    agenda: Agenda,
+    collector: Collector,
+    snapshots: Snapshots,
+    purges: Purges,
+    /// When a partition was last found lagging, and with which configs.
+    lagging: BTreeMap<PartitionId, (Uptime, Arc<TopicConfig>)>,
+    /// When an operator last asked for a backup.
+    requested_at: Timestamp,
+    /// Retention must not trust a clock that has just jumped.
+    clock: SettledClock,
+    next_tick: Uptime,
+}
+
+impl Settings {
+    /// How often the node looks for work.
+    pub fn tick_ms(&self) -> i64 {
+        TICK_MS.min(self.upload_interval_ms)
+    }
+}
+
+impl<Waiter> Archiving<Waiter> {
+    /// `run` must be random.
+    pub fn new(settings: Settings, run: u64, now: Now) -> Self {
+        Archiving {
+            claims: Claims::new(settings.broker, run),
+            settings,
+            access: Access::InDoubt,
+            agenda: Agenda::default(),
+            collector: Collector::new(now.wall),
+            snapshots: Snapshots::default(),
+            purges: Purges::default(),
+            lagging: BTreeMap::new(),
+            requested_at: Timestamp::NONE,
+            clock: SettledClock::new(now),
+            next_tick: now.uptime,
+        }
+    }
+
+    /// Puts a chore on the agenda. A scrub waits for the collector's next round.
+    pub fn add(&mut self, chore: Chore) {
+        match chore {
+            Chore::Scrub(partition) => self.collector.add(partition),
+            _ => self.agenda.add(chore),
+        }
+    }
+
+    /// Makes everything due that is waiting for the upload interval.
+    pub fn request_backup(&mut self, now: Timestamp) {
+        self.requested_at = now;
+    }
+
+    /// A snapshot of this image is committed.
+    pub fn saved(&mut self, image: Arc<MetadataImage>) {
+        self.snapshots.saved = Some(image);
+    }
+
+    /// Starts the next chore that has its turn. To be called until it returns `None`, after each other call and at the
+    /// [`deadline`](Self::deadline).
+    pub fn start(&mut self, view: &View) -> Option<(Chore, Work)> {
+        if view.now.uptime >= self.next_tick {
+            self.tick(view);
+        }
+        if !self.agenda.is_busy(Lane::Scrubs) {
+            self.add_scrubs(view);
+        }
+        let is_open = |lane| lane == Lane::Registration || self.access == Access::Open;
+        let chore = self.agenda.start(view.now.uptime, is_open)?;
+        Some((chore, self.work(chore, view).unwrap_or(Work::Nothing)))
+    }
+
+    fn tick(&mut self, view: &View) {
+        let (now, settings) = (view.now.uptime, self.settings);
+        self.next_tick = now + settings.tick_ms();
+        (self.lagging).retain(|_, (since, _)| now - *since < settings.upload_interval_ms);
+        if !view.image.remote().has_bucket(settings.broker) {
+            self.doubt_bucket();
+        }
+        if self.access != Access::Open {
+            self.agenda.add(Chore::Register);
+        }
+        self.agenda.add(Chore::Snapshot);
+        self.agenda.add(Chore::Purge);
+    }
+
+    fn add_scrubs(&mut self, view: &View) {
+        let claims = self.claims.count();
+        for partition in self.collector.advance(&self.settings, view, claims) {
+            // In a foreign bucket, all objects would seem to be missing.
+            self.doubt_bucket();
+            self.agenda.add(Chore::Scrub(partition));
+        }
+    }
+
+    fn work(&mut self, chore: Chore, view: &View) -> Option<Work> {
+        match chore {
+            Chore::Register => Some(Work::Register),
+            Chore::Withdraw => (self.access == Access::Foreign).then_some(Work::Withdraw),
+            Chore::Transfer(partition) => Some(Work::Transfer(partition)),
+            Chore::Scrub(partition) => self.collector.sweep(partition).map(Work::Sweep),
+            Chore::Snapshot => self.snapshots.work(&self.settings, view, self.requested_at),
+            Chore::Purge => (self.purges).work(&self.settings, view, self.clock.time(view.now)),
+        }
+    }
+
+    /// Ends a chore's turn.
+    pub fn finish(&mut self, chore: Chore, outcome: Result<Outcome, Failure>, now: Uptime) {
+        self.judge_bucket(chore, outcome.as_ref().err().copied());
+        match (chore, &outcome) {
+            (Chore::Transfer(partition), Ok(Outcome::Lagging(config))) => {
+                self.lagging.insert(partition, (now, config.clone()));
+            }
+            (_, Ok(Outcome::Idle)) => {}
+            (Chore::Transfer(partition), _) | (Chore::Scrub(partition), Err(_)) => {
+                self.collector.add(partition);
+            }
+            (_, Ok(Outcome::Purged(topic, objects))) => self.purges.note(*topic, *objects, now),
+            _ => {}
+        }
+        match (chore, outcome) {
+            // A scrub that has failed is in the next round.
+            (Chore::Scrub(_), _)
+            | (_, Ok(Outcome::Idle | Outcome::Finished | Outcome::Lagging(_))) => {
+                self.agenda.finish(chore);
+            }
+            (_, Ok(Outcome::Unfinished | Outcome::Purged(..))) => {
+                self.agenda.finish(chore);
+                self.agenda.add(chore);
+            }
+            (_, Err(_)) => self.agenda.retry(chore, now),
+        }
+    }
+
+    fn judge_bucket(&mut self, chore: Chore, failure: Option<Failure>) {
+        self.access = match (self.access, chore, failure) {
+            (_, Chore::Register, None) => Access::Open,
+            (Access::InDoubt, Chore::Register, Some(Failure::Foreign)) => {
+                self.agenda.add(Chore::Withdraw);
+                Access::Foreign
+            }
+            (Access::Foreign, Chore::Withdraw, None) => Access::Withdrawn,
+            // The check waits for the next tick, which slows down the retries if the store answers only listings.
+            (Access::Open, _, Some(Failure::Unavailable | Failure::Foreign)) => Access::InDoubt,
+            (access, ..) => access,
+        };
+    }
+
+    fn doubt_bucket(&mut self) {
+        if self.access == Access::Open {
+            self.access = Access::InDoubt;
+            self.agenda.add(Chore::Register);
+        }
+    }
+
+    /// When [`start`](Self::start) has work even if nothing else happens.
+    pub fn deadline(&self) -> Uptime {
+        (self.next_tick.min(self.agenda.deadline())).min(self.collector.deadline())
+    }
+
+    /// How many chores wait, run or rest.
+    pub fn chore_count(&self) -> usize {
+        self.agenda.len()
+    }
+
+    /// The rules for a topic's partitions.
+    pub fn policy(&mut self, view: &View, topic: &str, config: Arc<TopicConfig>) -> Policy {
+        let (settings, remote) = (&self.settings, view.image.remote());
+        Policy {
+            config,
+            key: settings.key.filter(|_| view.image.is_private_topic(topic)),
+            backs_up: settings.key.is_some() && super::is_backed_up(topic),
+            keeps_backups: remote.has_backups() || remote.snapshot.is_some(),
+            interval_ms: match topic {
+                // A restored registry would give a lost schema's id to another schema.
+                SCHEMAS_TOPIC | CONNECT_TOPIC => settings.upload_interval_ms.min(CHANGE_DELAY_MS),
+                _ => settings.upload_interval_ms,
+            },
+            requested_at: self.requested_at,
+            now: view.now.wall,
+            retention_time: self.clock.time(view.now),
+        }
+    }
+
+    /// What the leader of a partition does next, or `None` if the bucket is up to date.
+    pub fn task(
+        &self,
+        partition: PartitionId,
+        policy: &Policy,
+        remote: &RemoteLog,
+        local: &LocalLog,
+        is_asleep: impl FnOnce() -> bool,
+    ) -> Option<Task> {
+        let task = policy.next_task(remote, local)?;
+        // Only the log knows when the lag has passed, and a sleeping log shouldn't be woken for that at each tick.
+        let was_lagging =
+            || (self.lagging.get(&partition)).is_some_and(|(_, config)| *config == policy.config);
+        if task == Task::Upload && was_lagging() && is_asleep() && !policy.is_backup_due(remote) {
+            return policy
+                .needs_maintenance(remote, local)
+                .then_some(Task::Maintain);
+        }
+        Some(task)
+    }
+}
