@@ -267,15 +267,15 @@ chaos-cluster ROUNDS='20' SEED='1':
 
 # The simulator of replication, for SEEDS seeds
 sim SEEDS='100000':
-    KLAMM_SEEDS={{SEEDS}} cargo test --release --test sim -- --nocapture --skip transactions:: --skip tiering::
+    KLAMM_SEEDS={{SEEDS}} cargo test --release --test sim -- --nocapture --skip transactions:: --skip tiering:: --skip archiving::
 
 # The simulator of transactions, for SEEDS seeds
 sim-transactions SEEDS='50000':
     KLAMM_SEEDS={{SEEDS}} cargo test --release --test sim -- --nocapture transactions::
 
-# The simulator of tiered storage and backups, for SEEDS seeds
+# The simulators of tiered storage and backups, for SEEDS seeds
 sim-tiering SEEDS='20000':
-    KLAMM_SEEDS={{SEEDS}} cargo test --release --test sim -- --nocapture tiering::
+    KLAMM_SEEDS={{SEEDS}} cargo test --release --test sim -- --nocapture tiering:: archiving::
 
 # Power loss at random steps of the log, on a simulated file system, for SEEDS seeds
 power-loss SEEDS='20000':

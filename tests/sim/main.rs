@@ -58,9 +58,10 @@
 //!
 //! In [`growth`] two more nodes join, the balancer moves the replicas, and the voters change, during the same faults.
 //! In [`repair`] records are damaged on all nodes.
-//! [`transactions`] and [`tiering`] are further simulators, with their own cores and invariants.
+//! [`transactions`], [`tiering`] and [`archiving`] are further simulators, with their own cores and invariants.
 #![cfg(feature = "broker")]
 
+mod archiving;
 mod control;
 mod damage;
 mod growth;

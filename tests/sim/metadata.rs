@@ -32,6 +32,7 @@ pub fn incarnation(life: u64) -> Incarnation {
     Incarnation(Uuid::from_u128(u128::from(life)))
 }
 
+#[derive(Clone)]
 pub struct Metadata {
     images: Vec<Arc<MetadataImage>>,
     pub settings: ChangeSettings,
