@@ -165,6 +165,28 @@ fn a_follower_reads_from_the_bucket_and_follows_a_deletion() {
     topic.assert_has(15..40);
 }
 
+/// The follower can't know that tiering hasn't just been turned on.
+#[test]
+fn only_the_leader_of_an_untiered_topic_says_that_a_record_is_deleted() {
+    let bucket = Bucket::new();
+    let brokers = bucket.start(3, &[RACK_AWARE]);
+    let topic = brokers.create("orders", "--replicas 1,2");
+    topic.write(0..20, old);
+    brokers.run("topic delete-records orders --before 15 --execute");
+    let errors = [1, 2].map(|node| {
+        let fetch = || {
+            brokers
+                .wire(node)
+                .call::<fetch::Api>(&topic.fetch_request(14))
+        };
+        poll(|| only_partition(fetch()).error_code, |code| !code.is_ok())
+    });
+    assert_eq!(
+        errors,
+        [ErrorCode::OffsetOutOfRange, ErrorCode::OffsetNotAvailable]
+    );
+}
+
 #[test]
 fn a_sleeping_partition_is_read_without_waking_up() {
     let bucket = Bucket::new();

@@ -60,13 +60,13 @@ impl MetadataImage {
     ) -> Location {
         let remote = self.remote().log(id);
         let start = remote.log_start(local_start);
-        // A follower can get its leader's start before the metadata that explain it.
+        // A follower can get its leader's start before the metadata that explain it, even before it learns that the topic is
+        // tiered. Its consumers then return to the leader.
         let may_lag = || {
-            self.partition(id)
-                .is_some_and(|partition| partition.leader != broker)
+            self.remote().marker.is_some()
                 && self
-                    .topic(id.topic_id)
-                    .is_some_and(|topic| topic.is_tiered())
+                    .partition(id)
+                    .is_some_and(|partition| partition.leader != broker)
         };
         match remote.tier() {
             _ if offset >= local_start.max(start) => Location::Replica,

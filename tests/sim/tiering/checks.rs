@@ -3,16 +3,16 @@
 use std::collections::BTreeMap;
 
 use klamm::engine::replica::Epochs;
-use klamm::engine::tier::{Manifest, RemoteLog};
+use klamm::engine::tier::{Location, Manifest, RemoteLog};
 use klamm::model::{ClusterId, LeaderEpoch, Offset, Outcome};
 use klamm::record::BatchHeader;
 
 use super::replica::{OFFSET_BYTES_MAX, Replica, outcome};
-use super::rules::Invariant;
+use super::rules::{Broken, Invariant};
 use super::store::{Stored, is_hidden, offsets};
 use super::world::{View, World};
 use crate::NODES;
-use crate::metadata::PARTITION;
+use crate::metadata::{PARTITION, id};
 
 /// The batch at each offset. No two have the same time and epoch, so the header identifies it.
 type History = BTreeMap<Offset, BatchHeader>;
@@ -112,6 +112,26 @@ impl World {
                 })
             });
         self.report(Invariant::NothingLost, checked);
+        for node in 0..NODES {
+            self.report(Invariant::ConsumersSkipNothing, self.read_oldest(node));
+        }
+    }
+
+    /// Asks a node, with its own metadata, for the first record that the cluster has to keep.
+    fn read_oldest(&self, node: usize) -> Checked {
+        let Some((&offset, _)) = self.truth.committed.range(self.truth.released_to..).next() else {
+            return Ok(());
+        };
+        let replica = &self.replicas[node];
+        let broker = match self.is(Broken::FollowerTrustsItsStart) {
+            true => id(self.view(node).leader),
+            false => id(node),
+        };
+        let image = self.metadata.image(replica.image);
+        let location = image.locate(PARTITION, offset, broker, replica.start_offset());
+        require(location != Location::Deleted, || {
+            format!("node {node} says that offset {offset} is deleted")
+        })
     }
 
     fn release_expired(&mut self, view: &View) {

@@ -30,8 +30,8 @@ use world::World;
 /// Seeds when nobody asks for more.
 const SEEDS: u64 = 25;
 /// A log that starts within a batch diverges there; a snapshot of the producers is lost before it is needed; a node crashes
-/// after it has cut committed records.
-const RARE_SEEDS: [u64; 3] = [211, 328, 376];
+/// after it has cut committed records; a follower gets the start of a topic that it doesn't know to be tiered.
+const RARE_SEEDS: [u64; 4] = [211, 328, 376, 46];
 /// What must happen in [`SEEDS`] runs, or the invariants say little.
 const EXPECTED: [&str; 10] = [
     "uploads",

@@ -9,6 +9,8 @@ pub enum Invariant {
     ManifestIsTrue,
     /// A deposed leader commits nothing. While a topic is tiered, neither its start nor its remote end decreases.
     LeadersAreFenced,
+    /// No replica tells a consumer that a record is deleted while the cluster has to keep it.
+    ConsumersSkipNothing,
     /// In both tiers, readers of committed records skip the aborted ones and no others.
     AbortedAreHidden,
     /// A seeded replica that has caught up has its leader's producers and epoch, also after a power loss.
@@ -34,6 +36,8 @@ pub enum Broken {
     OpenTransactionsUploaded,
     /// An object lists only the aborted transactions whose markers it has.
     LaterMarkersIgnored,
+    /// A follower that doesn't know of a manifest takes its own start for the log's.
+    FollowerTrustsItsStart,
     /// A new replica begins without producers.
     NoSeed,
     /// The snapshot of the producers at the local start isn't synced.
@@ -46,7 +50,7 @@ pub enum Broken {
 
 impl Broken {
     /// Each rule with the invariant whose check must find it, and a seed with which it does.
-    pub const ALL: [(Broken, Invariant, u64); 10] = [
+    pub const ALL: [(Broken, Invariant, u64); 11] = [
         (Broken::RetentionIgnoresPointer, Invariant::NothingLost, 1),
         (Broken::NoRecovery, Invariant::NothingLost, 9),
         (Broken::UncommittedIsGarbage, Invariant::ManifestIsTrue, 1),
@@ -57,6 +61,11 @@ impl Broken {
             1,
         ),
         (Broken::LaterMarkersIgnored, Invariant::AbortedAreHidden, 1),
+        (
+            Broken::FollowerTrustsItsStart,
+            Invariant::ConsumersSkipNothing,
+            21,
+        ),
         (Broken::NoSeed, Invariant::SeedsAreComplete, 1),
         (Broken::SnapshotNotSynced, Invariant::SeedsAreComplete, 7),
         (Broken::OnlyOwnGarbage, Invariant::BucketSettles, 1),
