@@ -10,7 +10,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use actix::prelude::*;
-use futures_util::future::{LocalBoxFuture, OptionFuture};
+use futures_util::future::LocalBoxFuture;
 use tokio::sync::oneshot;
 
 use super::job::Job;
@@ -19,7 +19,7 @@ use super::{Result, Tiers};
 use crate::partition::PartitionHandle;
 use crate::status::State;
 use klamm_engine::metadata::MetadataImage;
-use klamm_engine::tier::{Archiving, Chore, Outcome, Policy, Task, View, Work};
+use klamm_engine::tier::{Archiving, Chore, Failure, Outcome, Policy, Task, View, Work};
 use klamm_model::{Now, PartitionId, Timestamp, Uptime};
 
 /// With very many partitions, the pause between scans is this many times as long as a scan.
@@ -47,6 +47,11 @@ pub struct StartBackup;
 #[rtype(result = "()")]
 pub struct Saved(pub Arc<MetadataImage>);
 
+/// A request has failed, and its chore tries again without giving up its turn.
+#[derive(Message)]
+#[rtype(result = "()")]
+pub struct Retrying(pub Chore, pub Failure);
+
 /// Work waits for a claim, as in [`Claims::ask`](klamm_engine::tier::Claims::ask).
 #[derive(Message)]
 #[rtype(result = "()")]
@@ -59,9 +64,6 @@ impl Archiver {
     /// Runs an archiver until it fails. Dropping the future stops it.
     pub async fn run(tiers: Arc<Tiers>) -> Result<(), &'static str> {
         let (handle, context) = (tiers.archiver.clone(), Context::new());
-        if handle.status().state() != State::Starting {
-            handle.status().restarting();
-        }
         handle.connect(context.address());
         #[cfg(feature = "chaos")]
         (handle.status().faults).connect(context.address().recipient());
@@ -70,6 +72,9 @@ impl Archiver {
         // An earlier archiver's problems are shown until their chores succeed.
         for chore in tiers.board.failed_chores() {
             core.add(chore);
+        }
+        if let Some(image) = tiers.board.saved.load_full() {
+            core.saved(image);
         }
         let archiver = Archiver {
             tiers,
@@ -156,18 +161,14 @@ impl Archiver {
 
     fn carry_out(&mut self, work: Work, view: &View) -> Running {
         let (tiers, own_marker) = (self.tiers.clone(), self.own_marker.clone());
-        let transfer = match work {
-            Work::Transfer(partition) => self.transfer(partition, view),
-            _ => None,
-        };
+        if let Work::Transfer(partition) = work {
+            if let Some(transfer) = self.transfer(partition, view) {
+                return transfer;
+            }
+        }
         Box::pin(async move {
             match work {
-                Work::Nothing => return Ok(Outcome::Idle),
-                Work::Transfer(_) => {
-                    return OptionFuture::from(transfer)
-                        .await
-                        .unwrap_or(Ok(Outcome::Idle));
-                }
+                Work::Nothing | Work::Transfer(_) => return Ok(Outcome::Idle),
                 Work::Register => tiers.register(&own_marker).await?,
                 Work::Withdraw => tiers.withdraw().await?,
                 Work::Sweep(sweep) => tiers.scrub(sweep).await?,
@@ -240,6 +241,14 @@ impl Actor for Archiver {
     }
 }
 
+/// Its service starts another archiver after a pause.
+impl Drop for Archiver {
+    fn drop(&mut self) {
+        self.tiers.archiver.disconnect();
+        self.tiers.archiver.status().restarting();
+    }
+}
+
 impl Handler<StartBackup> for Archiver {
     type Result = ();
 
@@ -255,6 +264,14 @@ impl Handler<Saved> for Archiver {
     fn handle(&mut self, Saved(image): Saved, _: &mut Context<Self>) {
         self.tiers.board.saved.store(Some(image.clone()));
         self.core.saved(image);
+    }
+}
+
+impl Handler<Retrying> for Archiver {
+    type Result = ();
+
+    fn handle(&mut self, Retrying(chore, failure): Retrying, _: &mut Context<Self>) {
+        self.core.note_failure(chore, failure);
     }
 }
 

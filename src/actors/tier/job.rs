@@ -2,13 +2,14 @@
 
 use futures_util::future::try_join_all;
 
+use super::archiver::Retrying;
 use super::status::Activity;
 use super::{Result, TierError, Tiers};
 use crate::partition::PartitionHandle;
 use klamm_engine::metadata::remote::RemoteCommand;
 use klamm_engine::tier::{
-    Chore, LocalLog, Manifest, ManifestSummary, ObjectKind, ObjectName, Outcome, Policy, Purpose,
-    RETRY_BACKOFF, RemoteLog, Task,
+    Chore, Failure, LocalLog, Manifest, ManifestSummary, ObjectKind, ObjectName, Outcome, Policy,
+    Purpose, RETRY_BACKOFF, RemoteLog, Task,
 };
 use klamm_model::LeaderEpoch;
 use klamm_remote::{BucketError, Folder, Reader, RemotePartition, new_name};
@@ -158,10 +159,15 @@ impl Job<'_> {
         loop {
             let written = self.try_write_manifest(name, manifest.clone()).await;
             let epoch = tiers.image().partition(id).map(|it| it.leader_epoch);
-            if matches!(written, Ok(_) | Err(TierError::Foreign(_))) || epoch != Some(self.epoch) {
-                return written;
-            }
+            let failure = match written.as_ref().map_err(TierError::failure) {
+                Err(failure) if failure != Failure::Foreign && epoch == Some(self.epoch) => failure,
+                _ => return written,
+            };
             tiers.report(Activity::Chore(Chore::Transfer(id)), &written);
+            _ = tiers
+                .archiver
+                .command(Retrying(Chore::Transfer(id), failure))
+                .await;
             tokio::time::sleep(backoff.next_delay()).await;
         }
     }

@@ -62,6 +62,7 @@ impl Activity {
 
 impl Gauges for Board {
     fn values(&self) -> Vec<(&'static str, i64)> {
+        self.drop_outdated();
         let (chores, problems) = (self.chores.load(Relaxed), lock(&self.problems).len());
         vec![("chores", gauge(chores)), ("problems", gauge(problems))]
     }
@@ -78,9 +79,10 @@ impl Board {
     }
 
     pub fn keeps_from_uploading(&self, id: PartitionId) -> bool {
-        !self
-            .texts([Chore::Register, Chore::Transfer(id)].map(Activity::Chore))
-            .is_empty()
+        let problems = lock(&self.problems);
+        [Chore::Register, Chore::Transfer(id)]
+            .into_iter()
+            .any(|chore| problems.contains_key(&Activity::Chore(chore)))
     }
 
     fn drop_outdated(&self) {

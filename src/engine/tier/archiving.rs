@@ -248,6 +248,11 @@ impl<Waiter> Archiving<Waiter> {
         }
     }
 
+    /// A request of a running chore has failed, and the chore itself tries again.
+    pub fn note_failure(&mut self, chore: Chore, failure: Failure) {
+        self.judge_bucket(chore, Some(failure));
+    }
+
     fn judge_bucket(&mut self, chore: Chore, failure: Option<Failure>) {
         self.access = match (self.access, chore, failure) {
             (_, Chore::Register, None) => Access::Open,

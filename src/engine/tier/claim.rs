@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 pub struct Claim {
     /// Who has made it.
     pub broker: BrokerId,
-    /// Random for each start of that broker.
+    /// Random for each start of that broker's archiver.
     pub run: u64,
     /// Rises within the run.
     pub number: u64,

@@ -12,7 +12,7 @@
 //! | An object is deleted only if no later manifest can list it | [`RemoteLog::garbage`] |
 //! | Each commit and each deletion follows a new claim | [`Claims`] |
 //! | A consumer skips only deleted records | [`Location`] |
-//! | Nothing else uses the bucket while a node is in doubt about it | [`Archiving`] |
+//! | No other chore starts while a node is in doubt about its bucket | [`Archiving`] |
 
 mod agenda;
 mod archiving;

@@ -23,8 +23,7 @@ pub struct Response {
 /// An actor.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Kafka)]
 pub struct ActorDescription {
-    /// `connection`, `partition_leader`, `partition_follower`, `group_coordinator`, `controller` or
-    /// `supervisor`.
+    /// Such as `connection`, `partition_leader`, `group_coordinator`, `controller` or `archiver`.
     pub kind: String,
     /// Unique within its kind: for a partition `<topic>-<partition>`.
     pub name: String,
