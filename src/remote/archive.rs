@@ -90,8 +90,24 @@ impl Archive {
         let path = format!("{folder}/probe");
         self.bucket.list(&folder).await?;
         self.bucket.put(&path, "klamm".into()).await?;
-        let read = self.bucket.get(&path, Some(1..3)).await;
+        let read = self.read_back(&path, b"klamm", 1..3).await;
         read.and(self.bucket.delete(&folder, vec!["probe".into()]).await)
+    }
+
+    /// Fails unless the store returns this range of what was written.
+    pub(crate) async fn read_back(
+        &self,
+        path: &str,
+        written: &[u8],
+        range: Range<usize>,
+    ) -> Result<()> {
+        let bytes = range.start as u64..range.end as u64;
+        match self.bucket.get(path, Some(bytes)).await? == written[range] {
+            true => Ok(()),
+            false => Err(BucketError::Unavailable(format!(
+                "the store returns wrong bytes for a range of {path}, so Klamm can't use it"
+            ))),
+        }
     }
 
     /// Writes a new marker, and returns its number.

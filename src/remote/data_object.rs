@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use futures_util::future::try_join_all;
 use klamm_engine::tier::{DataObject, ObjectName};
 use klamm_model::{LeaderEpoch, Offset, Timestamp};
 use klamm_record::BatchHeader;
@@ -18,6 +19,8 @@ use crate::{Folder, Result};
 pub const CHUNK_BYTES: usize = 2 << 20;
 /// An object ends with the chunk that reaches this size. One request writes it, so no multipart upload is ever left behind.
 pub const OBJECT_BYTES: usize = 32 << 20;
+/// How much of an object's last chunk is read back.
+const SAMPLE_BYTES: usize = 64;
 
 #[derive(Default, Serialize, Deserialize)]
 pub struct Index {
@@ -108,7 +111,8 @@ impl ObjectBuilder {
         self.contents.len()
     }
 
-    /// Writes it. Returns its entry for the manifest, and its leader epochs.
+    /// Writes it, and reads parts of it back, since replicas may then delete the records. Returns its entry for the manifest,
+    /// and its leader epochs.
     pub async fn upload(mut self) -> Result<(DataObject, Vec<(LeaderEpoch, Offset)>)> {
         let index_start = self.bytes();
         block::append_value(&mut self.contents, self.name, &self.index, None);
@@ -128,6 +132,16 @@ impl ObjectBuilder {
         let (archive, contents) = (&self.folder.archive, Bytes::from(self.contents));
         let path = self.folder.path_of(self.name);
         archive.bucket.put(&path, contents.clone()).await?;
+        // Readers ask for ranges within an object, and at its end.
+        let ranges = [
+            index_start.saturating_sub(SAMPLE_BYTES)..index_start,
+            index_start..contents.len(),
+        ];
+        let reads = ranges.map(|range| archive.read_back(&path, &contents, range));
+        if let Err(error) = try_join_all(reads).await {
+            _ = self.folder.delete(&[entry]).await;
+            return Err(error);
+        }
         archive.spare_buffers.give_back(contents);
         Ok((entry, self.epochs))
     }

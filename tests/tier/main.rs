@@ -5,6 +5,7 @@ mod brokers;
 mod bucket;
 #[path = "../connect/servers/minio.rs"]
 mod minio;
+mod proxy;
 mod topic;
 
 mod accidents;

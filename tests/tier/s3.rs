@@ -1,10 +1,10 @@
 //! MinIO as the bucket, with each source of credentials.
 
 use std::fs;
-use std::io::{self, BufRead, BufReader, Read, Write};
-use std::net::{Shutdown, TcpListener, TcpStream};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpListener;
+use std::ops::ControlFlow;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
 use std::thread;
 
 use klamm::model::ErrorCode;
@@ -15,6 +15,7 @@ use tempfile::NamedTempFile;
 use crate::brokers::Brokers;
 use crate::bucket::{Bucket, KEY_FILE, URL};
 use crate::minio::Minio;
+use crate::proxy::{self, Direction};
 use crate::topic::*;
 use crate::{Output, poll};
 
@@ -209,47 +210,55 @@ fn credentials_come_from_a_role_a_web_identity_or_a_file_that_is_renewed() {
     brokers.await_no_problem();
 }
 
-/// Starts a proxy that drops the first uploads of a manifest. Returns its URL, and counts the uploads of data.
-fn drop_manifests(endpoint: &str, uploads: Arc<AtomicUsize>) -> String {
-    /// Three attempts of the broker, each with two retries of its client.
-    const DROPPED: usize = 9;
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let url = format!("http://{}", listener.local_addr().unwrap());
-    let (address, manifests) = (endpoint.replace("http://", ""), AtomicUsize::new(0));
-    let forward = move |mut client: TcpStream| -> io::Result<()> {
-        let (mut server, mut buffer) = (TcpStream::connect(&address)?, [0; 4096]);
-        let (mut from, mut to) = (server.try_clone()?, client.try_clone()?);
-        thread::spawn(move || io::copy(&mut from, &mut to));
-        while let Ok(length @ 1..) = client.read(&mut buffer) {
-            let text = String::from_utf8_lossy(&buffer[..length]);
-            let puts = |kind| text.starts_with("PUT ") && text.contains(kind);
-            if puts(".manifest ") && manifests.fetch_add(1, SeqCst) < DROPPED {
-                break;
-            }
-            uploads.fetch_add(puts(".data ").into(), SeqCst);
-            server.write_all(&buffer[..length])?;
-        }
-        client.shutdown(Shutdown::Both)
-    };
-    thread::spawn(move || {
-        thread::scope(|scope| {
-            for client in listener.incoming().flatten() {
-                scope.spawn(|| forward(client));
-            }
-        })
-    });
-    url
-}
-
 #[test]
 #[ignore = "installs MinIO"]
 fn records_are_uploaded_once_however_often_their_manifest_fails() {
-    let (mut cloud, uploads) = (Cloud::start(), Arc::new(AtomicUsize::new(0)));
-    cloud.endpoint = drop_manifests(&cloud.endpoint, uploads.clone());
+    /// Three attempts of the broker, each with two retries of its client.
+    const DROPPED: usize = 9;
+    static MANIFESTS: AtomicUsize = AtomicUsize::new(0);
+    static UPLOADS: AtomicUsize = AtomicUsize::new(0);
+    let mut cloud = Cloud::start();
+    cloud.endpoint = proxy::start(&cloud.endpoint, |direction, bytes| {
+        let text = String::from_utf8_lossy(bytes);
+        let puts = |kind| {
+            direction == Direction::Request && text.starts_with("PUT ") && text.contains(kind)
+        };
+        UPLOADS.fetch_add(puts(".data ").into(), SeqCst);
+        match puts(".manifest ") && MANIFESTS.fetch_add(1, SeqCst) < DROPPED {
+            true => ControlFlow::Break(()),
+            false => ControlFlow::Continue(()),
+        }
+    });
     let mut brokers = Brokers::start(1, &cloud.settings(&STATIC));
     let topic = brokers.create_tiered("events", "");
     topic.write_cold(0..10);
     topic.assert_has(0..10);
     brokers.node(1).wait_for_log(".manifest");
-    assert_eq!(uploads.load(SeqCst), 1);
+    assert_eq!(UPLOADS.load(SeqCst), 1);
+}
+
+#[test]
+#[ignore = "installs MinIO"]
+fn records_stay_on_the_disk_while_the_store_answers_ranges_wrongly() {
+    static IS_BROKEN: AtomicBool = AtomicBool::new(true);
+    let mut cloud = Cloud::start();
+    cloud.endpoint = proxy::start(&cloud.endpoint, |_, bytes| {
+        // The status of a store that ignores the range.
+        if IS_BROKEN.load(SeqCst) && bytes.starts_with(b"HTTP/1.1 206") {
+            bytes[..12].copy_from_slice(b"HTTP/1.1 200");
+        }
+        ControlFlow::Continue(())
+    });
+    cloud.run("config check", &STATIC).expect(1, "can't read");
+    let brokers = Brokers::start(1, &cloud.settings(&STATIC));
+    let topic = brokers.create_tiered("events", "");
+    topic.write(0..10, old);
+    brokers.await_problem(".data");
+    brokers.await_retention(1);
+    assert_eq!(topic.offset(LOCAL_START), 0);
+
+    IS_BROKEN.store(false, SeqCst);
+    topic.await_offset(LOCAL_START, 10);
+    topic.assert_has(0..10);
+    brokers.await_no_problem();
 }
