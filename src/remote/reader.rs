@@ -157,26 +157,44 @@ impl RemotePartition<'_> {
 
     /// Fails for the first object that a listing of the folder lacks, or has with another size.
     pub fn check_listing(&self, listed: &BTreeMap<ObjectName, u64>) -> Result<()> {
-        let manifest = &self.manifest;
-        let own = manifest
-            .objects
-            .iter()
-            .filter(|it| manifest.origin_of(it).is_none());
-        let lists = manifest.pages.iter().map(|it| it.name).chain([self.name]);
-        for (name, expected) in own
-            .map(|it| (it.name, Some(it.bytes)))
-            .chain(lists.map(|it| (it, None)))
-        {
+        self.check_listing_from(Offset::ZERO, listed)
+    }
+
+    /// The same, but leaves out the data objects that end before this offset.
+    pub fn check_listing_from(
+        &self,
+        offset: Offset,
+        listed: &BTreeMap<ObjectName, u64>,
+    ) -> Result<()> {
+        let missing = |name| BucketError::Missing(self.folder.path_of(name));
+        if let Some(object) = self.damaged_from(offset, listed).next() {
             let size = listed
-                .get(&name)
-                .ok_or_else(|| BucketError::Missing(self.folder.path_of(name)))?;
-            if let Some(expected) = expected.filter(|it| it != size) {
-                return Err(self
-                    .folder
-                    .damaged(name, format!("it has {size} bytes instead of {expected}")));
-            }
+                .get(&object.name)
+                .ok_or_else(|| missing(object.name))?;
+            let reason = format!("it has {size} bytes instead of {}", object.bytes);
+            return Err(self.folder.damaged(object.name, reason));
         }
-        Ok(())
+        let mut lists = self
+            .manifest
+            .pages
+            .iter()
+            .map(|page| page.name)
+            .chain([self.name]);
+        lists
+            .find(|name| !listed.contains_key(name))
+            .map_or(Ok(()), |name| Err(missing(name)))
+    }
+
+    /// The partition's own data objects from this offset on that a listing lacks, or has with another size.
+    pub fn damaged_from<'a>(
+        &'a self,
+        offset: Offset,
+        listed: &'a BTreeMap<ObjectName, u64>,
+    ) -> impl Iterator<Item = &'a DataObject> {
+        self.manifest.objects_from(offset).iter().filter(|object| {
+            self.manifest.origin_of(object).is_none()
+                && listed.get(&object.name) != Some(&object.bytes)
+        })
     }
 
     /// Copies a restored object from its origin to the partition's own folder.

@@ -51,10 +51,9 @@ fn a_copy_of_the_cluster_leaves_the_bucket_to_the_original() {
     cloned.write(10..15, old);
     clone.await_problem("a copy or a later state of this cluster");
     clone.await_retention(1);
-    assert_eq!(
-        (cloned.offset(LOCAL_START), bucket.objects(&topic, ".data")),
-        (10, objects)
-    );
+    // It also keeps the uploaded records, if it was copied before their segment was removed.
+    assert!(cloned.offset(LOCAL_START) <= 10);
+    assert_eq!(bucket.objects(&topic, ".data"), objects);
     topic.write_cold(20..30);
     topic.assert_has(0..30);
 }

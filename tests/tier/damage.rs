@@ -95,3 +95,78 @@ fn the_scrub_reports_a_lost_object_and_replaces_it_if_it_was_a_backup() {
     brokers.run("topic restore orders --as copy");
     Topic::of(&brokers, "copy").assert_has(0..20);
 }
+
+#[test]
+fn a_tier_gets_its_lost_objects_back_from_the_leaders_log() {
+    let bucket = Bucket::new();
+    let mut brokers = bucket.start_with_backups(1, &[SCRUBS]);
+    let cases = [
+        ("missing", ".data", Damage::MissingFile),
+        ("truncated", ".data", Damage::LostTail),
+        ("missing-manifest", ".manifest", Damage::MissingFile),
+        ("flipped-manifest", ".manifest", Damage::FlippedBit),
+    ];
+    let cases = cases.map(|(name, kind, damage)| {
+        let topic = brokers.create_tiered(name, "");
+        for first in [0, 10, 20] {
+            topic.write_recent(first..first + 10);
+            topic.await_uploaded();
+        }
+        poll(
+            || bucket.objects(&topic, ".manifest"),
+            |names| names.len() == 1,
+        );
+        (topic, kind, damage)
+    });
+    // The leader forgets the manifests.
+    brokers.node(1).stop();
+    let damaged = cases.map(|(topic, kind, damage)| {
+        let (objects, manifests) = (
+            bucket.objects(&topic, kind),
+            bucket.objects(&topic, ".manifest"),
+        );
+        let object = &objects[objects.len() / 2];
+        damage
+            .apply(object, object.metadata().unwrap().len() / 2)
+            .unwrap();
+        (topic, manifests)
+    });
+    brokers.node(1).restart();
+    for (topic, earlier) in damaged {
+        poll(
+            || bucket.objects(&topic, ".manifest"),
+            |names| names.len() == 1 && *names != earlier,
+        );
+        brokers.evict(&topic);
+        topic.assert_has(0..30);
+    }
+    brokers.await_no_problem();
+    brokers.run("backup now");
+    bucket.verify().expect(0, "intact");
+}
+
+#[test]
+fn the_local_part_of_a_lost_object_is_saved_and_the_rest_is_reported() {
+    let bucket = Bucket::new();
+    let brokers = bucket.start(1, &[SCRUBS]);
+    let topic = brokers.create_tiered("events", "");
+    // So that one object gets the records of two segments.
+    bucket.while_down(|| {
+        topic.write(0..10, old);
+        topic.write_recent(10..20);
+    });
+    topic.await_offset(LOCAL_START, 10);
+    topic.await_uploaded();
+    let [lost] = bucket.objects(&topic, ".data").try_into().unwrap();
+    let intact = Backup::of(&lost);
+    std::fs::remove_file(&lost).unwrap();
+    poll(|| bucket.objects(&topic, ".data"), |names| names.len() == 1);
+
+    brokers.evict(&topic);
+    assert_eq!(offsets(&topic.fetch(10)), Vec::from_iter(10..20));
+    brokers.await_problem(name_of(&lost));
+    assert_eq!(topic.fetch(0).error_code, ErrorCode::KafkaStorageError);
+    intact.restore();
+    poll(|| topic.fetch(0).error_code, |code| code.is_ok());
+    topic.assert_has(0..20);
+}

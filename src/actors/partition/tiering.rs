@@ -51,7 +51,7 @@ impl Tiering {
         match self.config.tier {
             Some(TierConfig {
                 local_retention, ..
-            }) => log.apply_local_retention(local_retention, self.remote().tiered_end(), now),
+            }) => log.apply_local_retention(local_retention, self.remote().released_end(), now),
             None => log.apply_retention(now),
         }
     }

@@ -86,11 +86,7 @@ impl Job<'_> {
         self.remote
             .tier()
             .filter(|it| it.end <= end)
-            .map(|_| Manifest {
-                start: end,
-                end,
-                ..Manifest::default()
-            })
+            .map(|_| Manifest::empty_at(end))
     }
 
     pub async fn maintain(&self) -> Result<Outcome> {

@@ -8,6 +8,8 @@ use std::collections::BTreeMap;
 use super::Result;
 use super::job::Job;
 use klamm_engine::tier::{Manifest, ObjectKind, ObjectName, Outcome, Purpose, RemoteLog};
+use klamm_model::Offset;
+use klamm_remote::RemotePartition;
 
 impl Job<'_> {
     pub fn last_sequence(&self, listed: &BTreeMap<ObjectName, u64>) -> u64 {
@@ -35,7 +37,6 @@ impl Job<'_> {
         let is_intact = committed
             .as_ref()
             .is_some_and(|it| it.check_listing(&listed).is_ok());
-        let committed = committed.map(|it| Manifest::clone(&it.manifest));
         if self.policy.config.tier.is_some()
             && remote.sequence > self.remote.sequence
             && (!is_intact || remote.end() < self.local().start)
@@ -48,14 +49,53 @@ impl Job<'_> {
             }
         }
         match (committed, &remote.manifest) {
-            (Some(manifest), Some(it)) if is_intact || it.purpose == Purpose::Tier => {
-                next.publish(manifest, it.purpose).await?
+            (Some(committed), Some(summary)) if is_intact => {
+                next.publish(Manifest::clone(&committed.manifest), summary.purpose)
+                    .await?;
             }
-            (_, Some(it)) if it.purpose == Purpose::Tier => return next.maintain().await,
+            (Some(committed), Some(summary)) if summary.purpose == Purpose::Tier => {
+                let mended = next.mend(&committed, &listed).await?;
+                next.publish(mended, Purpose::Tier).await?;
+            }
+            (None, Some(summary)) if summary.purpose == Purpose::Tier => {
+                let offsets = remote.log_start(Offset::ZERO)..summary.end;
+                if offsets.is_empty() || offsets.start < self.local().start {
+                    return next.maintain().await;
+                }
+                let mut manifest = next.upload_again(offsets).await?;
+                manifest.complete_at = summary.complete_at;
+                next.publish(manifest, Purpose::Tier).await?;
+            }
             (_, Some(_)) if self.policy.purpose().is_some() => return next.upload().await,
             _ => return next.discard().await,
         }
         Ok(Outcome::Unfinished)
+    }
+
+    /// Replaces a tier's damaged objects, as far as the log has their records.
+    async fn mend(
+        &self,
+        committed: &RemotePartition<'_>,
+        listed: &BTreeMap<ObjectName, u64>,
+    ) -> Result<Manifest> {
+        let mut manifest = Manifest::clone(&committed.manifest);
+        manifest.move_start(self.remote.deleted_to);
+        // They may be lost too, and are written again with the manifest.
+        manifest.pages.clear();
+        let start = self.local().start.max(manifest.start);
+        for object in committed.damaged_from(start, listed) {
+            let offsets = object.offsets.start.max(start)..object.offsets.end;
+            match self.upload_again(offsets.clone()).await {
+                Ok(replacement) => manifest.replace(offsets, replacement.objects),
+                Err(error) => {
+                    // The collector would find the other replacements only after the next commit.
+                    (manifest.objects).retain(|object| object.name.sequence > self.remote.sequence);
+                    _ = self.folder().delete(&manifest.objects).await;
+                    return Err(error);
+                }
+            }
+        }
+        Ok(manifest)
     }
 
     /// The tiered records of a manifest that the metadata lack, as far as the log doesn't have them.
@@ -71,11 +111,7 @@ impl Job<'_> {
         );
         manifest.truncate(end);
         if manifest.objects.is_empty() {
-            manifest = Manifest {
-                start: end,
-                end,
-                ..Manifest::default()
-            };
+            manifest = Manifest::empty_at(end);
         }
         if let Some(last) = manifest.objects.last_mut() {
             last.max_timestamp = latest.max_timestamp(last.offsets.clone()).await?;

@@ -7,7 +7,7 @@ use super::{Result, TierError, Tiers};
 use klamm_engine::metadata::MetadataImage;
 use klamm_engine::metadata::remote::{RemoteCommand, Snapshot};
 use klamm_engine::tier::{ObjectKind, RemoteLog, Sweep};
-use klamm_model::{LeaderEpoch, PartitionId, Timestamp, TopicId};
+use klamm_model::{LeaderEpoch, Offset, PartitionId, Timestamp, TopicId};
 use klamm_remote::{Backup, new_name};
 
 impl Tiers {
@@ -23,16 +23,38 @@ impl Tiers {
             return Ok(());
         }
         let current = image.remote().log(id);
-        let checked = self.sweep(id, current, None).await;
+        let checked = self.check_objects(id, current, Offset::ZERO).await;
         if checked.as_ref().is_err_and(TierError::is_damage)
-            && current.is_copy()
             && !current.is_suspect
+            && self.can_mend(id, current).await
         {
-            // The leader then backs up its whole log again.
+            // The leader then uploads the records again.
             let partition = Some(id);
             self.commit(RemoteCommand::Suspect { partition }).await?;
         }
         checked
+    }
+
+    /// Whether this node's replica has what some of the partition's damaged objects had.
+    async fn can_mend(&self, id: PartitionId, log: &RemoteLog) -> bool {
+        let local_start =
+            (self.node.partitions.current().by_id(&id)).map(|replica| replica.gauges().log_start());
+        match local_start.filter(|_| log.tier().is_some()) {
+            Some(start) => {
+                (self.check_objects(id, log, start).await).is_err_and(|error| error.is_damage())
+            }
+            None => log.is_copy(),
+        }
+    }
+
+    async fn check_objects(&self, id: PartitionId, log: &RemoteLog, from: Offset) -> Result<()> {
+        let Some(manifest) = &log.manifest else {
+            return Ok(());
+        };
+        let (reader, cluster) = (self.reader()?, &self.node.cluster);
+        let partition = reader.open(cluster, id, manifest.name).await?;
+        let listed = reader.archive.partition(cluster, id).list().await?;
+        Ok(partition.check_listing_from(from, &listed)?)
     }
 
     async fn sweep(

@@ -1,5 +1,6 @@
 //! Uploads a log's stable records. While one object is on its way, the next is read.
 
+use std::ops::Range;
 use std::pin::pin;
 use std::sync::Mutex;
 use std::time::Duration;
@@ -130,6 +131,22 @@ impl Job<'_> {
                 outcome
             });
         }
+    }
+
+    /// Uploads records that the committed manifest has too. Returns a manifest of only these.
+    pub async fn upload_again(&self, offsets: Range<Offset>) -> Result<Manifest> {
+        let mut manifest = Manifest::empty_at(offsets.start);
+        let added = self.add_objects(&mut manifest, Some(offsets.end)).await;
+        if added.is_ok() && manifest.end == offsets.end {
+            return Ok(manifest);
+        }
+        _ = self.folder().delete(&manifest.objects).await;
+        added?;
+        Err(storage_error(format!(
+            "the leader's log has no batch that ends before offset {}",
+            offsets.end
+        ))
+        .into())
     }
 
     async fn add_objects(&self, manifest: &mut Manifest, limit: Option<Offset>) -> Result<Packing> {

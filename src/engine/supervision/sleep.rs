@@ -500,7 +500,7 @@ fn needs_cleanup(
         )
     };
     if let Some(tier) = config.tier {
-        let is_uploaded = remote.tiered_end() > log.start;
+        let is_uploaded = remote.released_end() > log.start;
         return remote.log_start(log.start) > log.start
             || exceeds(config.retention())
             || (is_uploaded && exceeds(tier.local_retention));

@@ -120,6 +120,28 @@ impl Manifest {
         self.mark_copied(start);
     }
 
+    /// Lets new objects have these offsets, which are all of one entry's, or its last ones.
+    pub fn replace(&mut self, offsets: Range<Offset>, objects: Vec<DataObject>) {
+        let position = self
+            .objects
+            .partition_point(|object| object.offsets.end < offsets.end);
+        let mut rest = self.objects[position].clone();
+        rest.offsets.end = offsets.start;
+        let rest = (rest.offsets.start.max(self.start) < offsets.start).then_some(rest);
+        self.objects
+            .splice(position..=position, rest.into_iter().chain(objects));
+        self.pages.retain(|page| page.end < offsets.end);
+    }
+
+    /// A manifest without objects, whose first object will begin at this offset.
+    pub fn empty_at(offset: Offset) -> Manifest {
+        Manifest {
+            start: offset,
+            end: offset,
+            ..Manifest::default()
+        }
+    }
+
     /// The manifest with which another topic takes over the records below `end` from this one.
     pub fn restored(mut self, cluster: ClusterId, topic: TopicId, end: Offset) -> Manifest {
         self.pages.clear();

@@ -6,7 +6,7 @@
 //!
 //! | Rule | Where |
 //! |---|---|
-//! | Local retention deletes only what a committed manifest has | [`RemoteLog::tiered_end`] |
+//! | Local retention deletes only what a committed manifest has, unless that is suspect | [`RemoteLog::released_end`] |
 //! | A leader that lacks uploaded records gets them back before it serves | [`RemoteLog::recovery`] |
 //! | An upload continues the manifest only if the log agrees with it | [`Policy::base_for_upload`] |
 //! | An object is deleted only if no later manifest can list it | [`RemoteLog::garbage`] |

@@ -17,7 +17,7 @@ pub struct RemoteLog {
     pub deleted_to: Offset,
     /// Where the partition ended when it was restored, if it was.
     pub restored_to: Option<Offset>,
-    /// Whether the leader has to compare it with the bucket. Until then nothing is garbage.
+    /// Whether the leader has to compare it with the bucket. Until then nothing is garbage, and replicas keep their records.
     pub is_suspect: bool,
 }
 
@@ -105,9 +105,17 @@ impl RemoteLog {
             .fold(self.deleted_to, |end, it| end.max(it.end))
     }
 
-    /// The replicas of a tiered partition needn't keep the records below this offset.
+    /// Clients can do without a replica's records below this offset, since they are in the bucket or deleted.
     pub fn tiered_end(&self) -> Offset {
         self.tier().map_or(self.deleted_to, |_| self.end())
+    }
+
+    /// Local retention may delete the records below this offset. A suspect pointer may name objects that only they can replace.
+    pub fn released_end(&self) -> Offset {
+        match self.is_suspect {
+            true => self.deleted_to,
+            false => self.tiered_end(),
+        }
     }
 
     /// Whether it is too late to commit this object. Then it is garbage unless the manifest needs it.

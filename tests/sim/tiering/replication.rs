@@ -237,7 +237,7 @@ impl World {
             Some(tier) if self.is(Broken::RetentionIgnoresPointer) => {
                 (tier.local_retention, log.end_offset())
             }
-            Some(tier) => (tier.local_retention, remote.tiered_end()),
+            Some(tier) => (tier.local_retention, remote.released_end()),
         };
         self.start_at(
             node,
