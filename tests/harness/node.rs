@@ -65,9 +65,14 @@ impl Node {
     /// Changes these environment variables from the next start on.
     pub fn configure(&mut self, settings: &[(&str, &str)]) {
         for (key, value) in settings {
-            self.settings.retain(|(name, _)| name != key);
+            self.unset(key);
             self.settings.push((key.to_string(), value.to_string()));
         }
+    }
+
+    /// Leaves this environment variable out from the next start on.
+    pub fn unset(&mut self, key: &str) {
+        self.settings.retain(|(name, _)| name != key);
     }
 
     /// Starts a node that has ended, and returns when it listens.

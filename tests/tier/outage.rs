@@ -8,7 +8,7 @@ use klamm_harness::batches::batch;
 use klamm_harness::requests::ACKS_ALL;
 use klamm_harness::small_disks::SmallDisk;
 
-use crate::brokers::DISK_PERCENT_MAX;
+use crate::brokers::{Brokers, DISK_PERCENT_MAX};
 use crate::bucket::{Bucket, URL};
 use crate::poll;
 use crate::topic::*;
@@ -114,4 +114,35 @@ fn a_node_with_another_bucket_uploads_and_deletes_nothing() {
     topic.await_offset(LOCAL_START, 20);
     topic.assert_has(0..20);
     brokers.await_no_problem();
+}
+
+#[test]
+fn a_node_without_the_bucket_leaves_tiered_partitions_to_the_others() {
+    let bucket = Bucket::new();
+    let mut brokers = bucket.start(1, &[]);
+    let BrokerId(node) = brokers.join();
+    poll(|| brokers.refusal_of_tiering(), Option::is_none);
+    let topic = brokers.create_tiered("events", &format!("--replicas {node},1"));
+    topic.write_cold(0..10);
+    brokers.node(node).unset(URL);
+    brokers.node(node).kill_and_restart();
+    let check = |brokers: &Brokers| brokers.try_run("cluster status --check");
+    poll(
+        || check(&brokers),
+        |output| {
+            output
+                .text
+                .ends_with("klamm: 1 partition with a replica that lacks the bucket\n")
+        },
+    )
+    .expect(1, "no-bucket");
+    brokers
+        .try_run("topic elect events")
+        .expect(1, "hasn't reached the bucket");
+    topic.write_cold(10..20);
+    topic.assert_has(0..20);
+
+    brokers.node(node).configure(&[(URL, &bucket.url)]);
+    brokers.node(node).kill_and_restart();
+    poll(|| check(&brokers), |output| output.code == 0);
 }

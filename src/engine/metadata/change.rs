@@ -370,7 +370,7 @@ impl Change {
                 | Change::AlterTopicConfigs(_)
                 | Change::ReplaceBrokerConfigs(_)
                 | Change::AlterBrokerConfigs(_)
-        );
+        ) || matches!(self, Change::Remote(command) if command.may_move_leaders());
         let commands = decided.iter().flatten().flatten();
         sweeps && is_full(commands)
     }
@@ -536,7 +536,7 @@ impl Change {
                 seen,
             } => depose_leader(image, *partition, *follower, *seen),
             Change::SetTokenKey { key, replace } => Ok(set_token_key(image, key, *replace)),
-            Change::Remote(command) => command.decide(image),
+            Change::Remote(command) => command.decide(image, defaults),
             Change::RestoreTopic(topic) => topic
                 .decide(image, settings)
                 .and_then(|it| check_new_topic(image, it, defaults)),

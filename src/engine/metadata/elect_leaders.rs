@@ -59,14 +59,17 @@ pub fn needing_election(
     })
 }
 
-/// The partitions whose preferred replica is active and in sync, but isn't the leader.
+/// The partitions whose preferred replica could lead, but doesn't.
 pub fn not_led_by_preferred(image: &MetadataImage) -> impl Iterator<Item = TopicPartition> + '_ {
     needing_election(image, ElectionType::Preferred).filter(|name| {
         let topic = image.topic_by_name(name.topic.as_str());
         let partition = topic.and_then(|topic| topic.partition(name.partition));
+        let can_serve =
+            |id| image.remote().has_bucket(id) || topic.is_some_and(|topic| !topic.is_tiered());
         partition.is_some_and(|now| {
             let preferred = now.replicas.first();
-            preferred.is_some_and(|id| now.isr.contains(id) && image.is_active(*id))
+            preferred
+                .is_some_and(|id| now.isr.contains(id) && image.is_active(*id) && can_serve(*id))
         })
     })
 }
@@ -77,7 +80,7 @@ pub fn not_led_by_preferred(image: &MetadataImage) -> impl Iterator<Item = Topic
 /// |---|---|
 /// | UNKNOWN_TOPIC_OR_PARTITION | there is no such partition |
 /// | ELECTION_NOT_NEEDED | the preferred replica is already the leader; for an unclean election: there is a leader |
-/// | PREFERRED_LEADER_NOT_AVAILABLE | the preferred replica isn't in sync or isn't active |
+/// | PREFERRED_LEADER_NOT_AVAILABLE | the preferred replica isn't in sync, isn't active, or lacks its topic's bucket |
 /// | ELIGIBLE_LEADERS_NOT_AVAILABLE | none of the replicas is active |
 pub fn elect_leader(
     image: &MetadataImage,
@@ -98,7 +101,18 @@ pub fn elect_leader(
         ElectionType::Unclean => leader != BrokerId::NONE,
     };
     let change = change.filter(|change| change.leader.is_some_and(elects));
-    let change = change.ok_or_else(|| election.unavailable())?;
+    let mut refusal = election.unavailable();
+    let preferred = now
+        .replicas
+        .first()
+        .filter(|_| election == ElectionType::Preferred && topic.is_tiered());
+    if preferred.is_some_and(|id| !image.remote().has_bucket(*id)) {
+        refusal = Refusal::new(
+            refusal.code,
+            "The preferred replica's broker hasn't reached the bucket.",
+        );
+    }
+    let change = change.ok_or(refusal)?;
     Ok(of_topic(topic, vec![change]).into_iter().collect())
 }
 

@@ -15,10 +15,13 @@
 //!    other, because it may still be empty. Committed records may be lost.
 //! 6. None: the partition has no leader until a candidate is available.
 //!
+//! In a tiered topic, steps 1 to 3 pass over a broker without the bucket if they find another candidate.
+//!
 //! Steps 3 to 5 apply only to a single replica, or while some broker can't report its logs. Otherwise the partition
 //! has no leader until [`super::recover_partition`] has compared the logs.
 
 use super::fence_broker::HasKept;
+use super::remote::RemoteState;
 use super::{BrokerEpoch, BrokerList, Partition, PartitionChange};
 use klamm_model::BrokerId;
 
@@ -38,6 +41,8 @@ pub(super) struct Terms<'a> {
     pub election: Election,
     /// Which brokers can lead after the change.
     pub may_lead: &'a dyn Fn(BrokerId) -> bool,
+    /// For a tiered topic, tells which brokers can read its older records.
+    pub tier: Option<&'a RemoteState>,
     /// The topic's configured value.
     pub min_insync_replicas: usize,
     /// A broker that may have lost acknowledged records, and how much it has kept of this partition.
@@ -146,13 +151,14 @@ fn elect(now: &Partition, next: &mut Partition, terms: &Terms<'_>) {
 
     let in_order = &next.replicas;
     let present = [next.leader];
-    let mut first_choice = match terms.election {
+    let first_choice = match terms.election {
         Election::Preferred => in_order.iter().take(1).chain(&present),
         Election::IfNeeded | Election::Unclean => in_order.iter().take(0).chain(&present),
     };
     let clean = first_choice
-        .find(|id| may_lead(id) && has_all(id))
-        .or_else(|| in_order.iter().find(|id| may_lead(id) && has_all(id)));
+        .chain(in_order.iter())
+        .filter(|id| may_lead(id) && has_all(id))
+        .min_by_key(|id| terms.tier.is_some_and(|remote| !remote.has_bucket(**id)));
     let last_known_leader = || {
         in_order
             .iter()

@@ -9,8 +9,9 @@ use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
 use super::change::Decided;
+use super::sweep::Sweep;
 use super::tier_configs::is_tiered;
-use super::{MetadataCommand, MetadataImage, Refusal, Topic};
+use super::{BrokerDefaults, MetadataCommand, MetadataImage, Partition, Refusal, Topic};
 use crate::tier::{Claim, KeyId, ManifestSummary, ObjectName, Purpose, RemoteLog};
 use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, Offset, PartitionId, Timestamp, TopicId};
 
@@ -164,9 +165,30 @@ impl Topic {
 }
 
 impl RemoteCommand {
-    pub(super) fn decide(&self, image: &MetadataImage) -> Decided {
+    pub(super) fn decide(&self, image: &MetadataImage, defaults: &BrokerDefaults) -> Decided {
         self.check(image)?;
-        Ok(vec![MetadataCommand::Remote(self.clone())])
+        let mut commands = vec![MetadataCommand::Remote(self.clone())];
+        if self.may_move_leaders() {
+            let mut next = image.clone();
+            next.replay_remote(self);
+            let is_misled = |partition: &Partition| {
+                partition.leader != BrokerId::NONE && !next.remote.has_bucket(partition.leader)
+            };
+            commands.extend(Sweep::new(&next, defaults).run_in(
+                Topic::is_tiered,
+                is_misled,
+                |_| {},
+            ));
+        }
+        Ok(commands)
+    }
+
+    /// Tiered partitions are led by brokers that have the bucket, if possible.
+    pub(super) fn may_move_leaders(&self) -> bool {
+        matches!(
+            self,
+            RemoteCommand::Register { .. } | RemoteCommand::Unregister { .. }
+        )
     }
 
     fn check(&self, image: &MetadataImage) -> Result<(), Refusal> {

@@ -47,9 +47,19 @@ impl<'a> Sweep<'a> {
         concerns: impl Fn(&Partition) -> bool,
         wish: impl Fn(&mut Partition),
     ) -> Vec<MetadataCommand> {
+        self.run_in(|_| true, concerns, wish)
+    }
+
+    /// Does the same as [`Self::run`] for some of the topics.
+    pub fn run_in(
+        &self,
+        is_included: fn(&Topic) -> bool,
+        concerns: impl Fn(&Partition) -> bool,
+        wish: impl Fn(&mut Partition),
+    ) -> Vec<MetadataCommand> {
         let mut commands = Vec::new();
         let mut left = CHANGES_PER_PROPOSAL_MAX;
-        for topic in self.image.topics_by_id() {
+        for topic in self.image.topics_by_id().filter(|topic| is_included(topic)) {
             if left == 0 {
                 break;
             }
@@ -105,6 +115,7 @@ impl<'a> Sweep<'a> {
         Terms {
             election: election.unwrap_or_else(configured),
             may_lead: &self.may_lead,
+            tier: topic.is_tiered().then(|| self.image.remote()),
             min_insync_replicas: TopicConfig::min_insync_replicas(&topic.configs, &defaults),
             has_lost: None,
             compares_logs: election != Some(Election::Unclean) && self.image.compares_logs(),

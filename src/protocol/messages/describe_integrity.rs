@@ -13,6 +13,8 @@ pub const DIVERGED: &str = "diverged";
 pub const UNCHECKED: &str = "unchecked";
 /// The active controller can't elect a leader without the risk of losing records.
 pub const LEADERLESS: &str = "leaderless";
+/// A replica of a tiered topic is on a broker that doesn't have the cluster's bucket.
+pub const NO_BUCKET: &str = "no-bucket";
 
 /// Identifies this API as a type.
 pub struct Api;
@@ -32,7 +34,7 @@ pub struct Response {
     pub scrubbed_at_ms: i64,
     /// Number of damaged ranges that it has copied from other replicas since its start.
     pub repaired_ranges: u64,
-    /// What is wrong now; at most 1,000 logs, and as many partitions without a leader.
+    /// What is wrong now; at most 1,000 logs, and as many partitions without a leader or without the bucket.
     pub findings: Vec<Finding>,
 }
 
@@ -45,7 +47,7 @@ pub struct Finding {
     pub partition: i32,
     /// The replica's broker; -1 for `leaderless`.
     pub broker_id: BrokerId,
-    /// `damaged`, `diverged`, `unchecked` or `leaderless`.
+    /// `damaged`, `diverged`, `unchecked`, `leaderless` or `no-bucket`.
     pub kind: String,
     /// The place or the reason.
     pub text: String,

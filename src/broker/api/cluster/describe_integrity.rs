@@ -2,8 +2,11 @@
 //! adds the partitions for which it can't elect a leader.
 
 use crate::{ApiContext, Session};
+use klamm_engine::metadata::MetadataImage;
 use klamm_model::{BrokerId, Operation, Resource};
-use klamm_protocol::describe_integrity::{Finding, LEADERLESS, Request, Response};
+use klamm_protocol::describe_integrity::{Finding, LEADERLESS, NO_BUCKET, Request, Response};
+
+const FINDINGS_MAX: usize = 1000;
 
 pub async fn answer(context: &ApiContext, _: Request, session: &Session) -> Response {
     let mut response = context.replicas.integrity.describe();
@@ -17,7 +20,29 @@ pub async fn answer(context: &ApiContext, _: Request, session: &Session) -> Resp
             kind: LEADERLESS.into(),
             text,
         }));
+    let image = context.cluster.controller.latest_image();
+    response
+        .findings
+        .extend(without_bucket(&image, context.cluster.node));
     (response.findings)
         .retain(|it| session.allows(Operation::Describe, Resource::topic(&it.topic)));
     response
+}
+
+/// The broker's replicas of tiered topics, unless it has the bucket.
+fn without_bucket(image: &MetadataImage, broker: BrokerId) -> Vec<Finding> {
+    if image.remote().has_bucket(broker) {
+        return Vec::new();
+    }
+    let tiered = image
+        .partitions_on(broker)
+        .filter(|(_, topic, _)| topic.is_tiered());
+    let findings = tiered.map(|(id, topic, _)| Finding {
+        topic: topic.name.to_string(),
+        partition: id.partition,
+        broker_id: broker,
+        kind: NO_BUCKET.into(),
+        text: "the broker lacks remote.url, or hasn't found the cluster's bucket there".into(),
+    });
+    findings.take(FINDINGS_MAX).collect()
 }

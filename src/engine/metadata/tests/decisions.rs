@@ -15,6 +15,7 @@ use crate::metadata::create_topics::NewTopicDefaults;
 use crate::metadata::elect_leaders::ElectionType;
 use crate::metadata::reassign::{Reassignment, ReplicationFactor};
 use crate::metadata::register_broker::{BrokerRegistration, PreviousRun};
+use crate::metadata::remote::RemoteCommand;
 use klamm_model::{LeaderEpoch, PartitionEpoch, PartitionId, TopicPartition};
 
 pub fn settings() -> ChangeSettings {
@@ -78,6 +79,7 @@ impl Script {
             let set = match word.split_once('=') {
                 Some(("min", value)) => Some(("min.insync.replicas", value)),
                 _ if *word == "unclean" => Some(("unclean.leader.election.enable", "true")),
+                _ if *word == "tiered" => Some(("remote.storage.enable", "true")),
                 _ => None,
             };
             match set {
@@ -113,6 +115,14 @@ impl Script {
                 broker: id(broker),
                 epoch: self.epoch(broker),
             },
+            ["bucket", "found", "by", broker] => Change::Remote(RemoteCommand::Register {
+                broker: id(broker),
+                marker: 1,
+                key: None,
+            }),
+            ["bucket", "lost", "by", broker] => {
+                Change::Remote(RemoteCommand::Unregister { broker: id(broker) })
+            }
             ["restart", broker, past] => self.restart(broker, past),
             ["isr", partition, "by", leader, isr, ref rest @ ..] => {
                 self.alter_partition(partition, leader, isr, rest)

@@ -13,7 +13,9 @@ use crate::output::{Output, Table, Text, age, counted, or_dash, partitions};
 use klamm_admin::brokers::BROKER_TIMEOUT;
 use klamm_client::PartitionMetadata;
 use klamm_model::{Operation, Resource};
-use klamm_protocol::describe_integrity::{Finding, LEADERLESS};
+use klamm_protocol::describe_integrity::{
+    DAMAGED, DIVERGED, Finding, LEADERLESS, NO_BUCKET, UNCHECKED,
+};
 
 const ACTIVE: &str = "active";
 const FINDINGS_LISTED_MAX: usize = 20;
@@ -21,7 +23,8 @@ const FINDINGS_LISTED_MAX: usize = 20;
 #[derive(Debug, clap::Args)]
 pub struct Status {
     /// Exit with 1 unless the cluster is healthy: the metadata quorum has a majority, all brokers are active and
-    /// reachable, and all partitions that this user may describe have a leader, all replicas in sync and no known damage
+    /// reachable, and all partitions that this user may describe have a leader, all replicas in sync, no known damage,
+    /// and if they are tiered, the bucket on all their brokers
     #[arg(long)]
     check: bool,
     #[command(flatten)]
@@ -43,7 +46,7 @@ struct Shown {
     leaderless_partitions: usize,
     /// Partitions with a replica that isn't in sync.
     under_replicated_partitions: usize,
-    /// Damaged logs, differing replicas, and the reasons why partitions have no leader.
+    /// Damaged logs, differing replicas, replicas without their bucket, and the reasons why partitions have no leader.
     findings: Vec<Finding>,
     /// The nodes that replicate the metadata; null while the quorum has no leader.
     quorum: Option<ShownQuorum>,
@@ -94,12 +97,24 @@ impl Shown {
                 problems.push(format!("voter {voter} isn't registered"));
             }
         }
-        let flaws = self.findings.iter().filter(|it| it.kind != LEADERLESS);
-        let flawed = HashSet::<_>::from_iter(flaws.map(|it| (&it.topic, it.partition)));
+        let partitions_with = |kinds: &[&str]| {
+            let found = self
+                .findings
+                .iter()
+                .filter(|finding| kinds.contains(&&*finding.kind));
+            HashSet::<_>::from_iter(found.map(|finding| (&finding.topic, finding.partition))).len()
+        };
         for (count, fault) in [
             (self.leaderless_partitions, "without a leader"),
             (self.under_replicated_partitions, "under-replicated"),
-            (flawed.len(), "with damaged or differing replicas"),
+            (
+                partitions_with(&[DAMAGED, DIVERGED, UNCHECKED]),
+                "with damaged or differing replicas",
+            ),
+            (
+                partitions_with(&[NO_BUCKET]),
+                "with a replica that lacks the bucket",
+            ),
         ] {
             problems.extend((count > 0).then(|| format!("{} {fault}", partitions(count))));
         }

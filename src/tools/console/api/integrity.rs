@@ -10,7 +10,7 @@ use tokio::time::timeout;
 
 use crate::call::Call;
 use klamm_model::{BrokerId, Collect, Operation, Resource, plural};
-use klamm_protocol::describe_integrity::{DAMAGED, DIVERGED, Response};
+use klamm_protocol::describe_integrity::{DAMAGED, DIVERGED, NO_BUCKET, Response};
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 const TOPICS_NAMED_MAX: usize = 5;
@@ -63,6 +63,11 @@ impl Integrity {
                 DAMAGED,
                 "has damage",
                 "Another replica repairs it, if one is intact; otherwise restore the segment from a backup. Check the disk, and see `klamm cluster verify`.",
+            ),
+            (
+                NO_BUCKET,
+                "can't read tiered records",
+                "Give it the cluster's `[remote]`, and see `klamm backup status`.",
             ),
         ];
         let mut problems = Vec::new();
