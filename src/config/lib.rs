@@ -31,7 +31,7 @@ pub use listeners::{
 };
 pub use load::ConfigError;
 pub use log::{DirectIo, Evict, FlushPolicy, Log, TimestampType};
-pub use remote::{BucketUrl, Cloud, CredentialSource, Remote};
+pub use remote::{BucketUrl, Cloud, CredentialSource, Remote, StoreOptions};
 pub use security::{Authentication, Authorization, OAuth, Security, SuperUsers, Tls, TlsMode};
 pub use settings::{Settings, without_defaults};
 pub use transactions::Transactions;

@@ -260,6 +260,10 @@ fn check(path: &str, given: &Value, known: &Value) -> Result<(), ConfigError> {
             names.sort();
             for name in names {
                 let key = join(path, name);
+                // The store's client knows its own options.
+                if key == "remote.options" {
+                    continue;
+                }
                 let Some(known) = known.get(name) else {
                     return Err(unknown_key(key, path, known.keys()));
                 };

@@ -1,8 +1,10 @@
 //! `[remote]`: the bucket for tiered topics and backups.
 
+use std::collections::BTreeMap;
+use std::fmt;
 use std::path::{Path, PathBuf};
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 
 use super::checks::{key, require};
 use super::{Config, ConfigError, Secret};
@@ -53,6 +55,46 @@ section! {
         delete_delay_ms: u64 = DAY_MS,
         /// How often each partition's objects are listed, to find missing and abandoned ones.
         scrub_interval_ms: u64 = DAY_MS,
+        /// Further options for the store's client, such as a proxy or server-side encryption.
+        options: StoreOptions = StoreOptions::default(),
+    }
+}
+
+/// `[remote.options]`, with the names that the crate `object_store` has for them. Neither `Debug` nor serialization reveals
+/// a secret.
+#[derive(Clone, Default, PartialEq, Eq, Deserialize)]
+#[serde(transparent)]
+pub struct StoreOptions(pub BTreeMap<String, String>);
+
+impl StoreOptions {
+    /// What is shown in place of a secret.
+    pub const HIDDEN: &str = "hidden";
+
+    /// The names and values, without secrets.
+    pub fn shown(&self) -> impl Iterator<Item = (&str, &str)> {
+        const SECRET_ENDINGS: [&str; 4] = ["key", "key_base64", "secret", "token"];
+        self.0.iter().map(|(name, value)| {
+            let is_secret = SECRET_ENDINGS
+                .iter()
+                .any(|ending| name.to_lowercase().ends_with(ending));
+            // A URL may have a password.
+            match is_secret || value.contains('@') {
+                true => (name.as_str(), Self::HIDDEN),
+                false => (name.as_str(), value.as_str()),
+            }
+        })
+    }
+}
+
+impl fmt::Debug for StoreOptions {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_map().entries(self.shown()).finish()
+    }
+}
+
+impl Serialize for StoreOptions {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_map(self.shown())
     }
 }
 
@@ -68,6 +110,8 @@ pub enum CredentialSource {
     WebIdentity,
     /// The cloud's metadata service.
     InstanceRole,
+    /// The service that ECS or EKS Pod Identity names in the environment.
+    Container,
 }
 
 /// A parsed `remote.url`.
@@ -153,8 +197,10 @@ pub(super) fn validate(
             "must not have the bucket of remote.url, whose objects connectors could then replace",
         )?;
     }
-    let is_for_cloud =
-        lent.is_empty() && (remote.endpoint.is_some() || remote.credentials.is_some());
+    let is_for_cloud = lent.is_empty()
+        && (remote.endpoint.is_some()
+            || remote.credentials.is_some()
+            || !remote.options.0.is_empty());
     match url {
         None => require(
             remote.backup_key_file.is_none() && !is_for_cloud,
@@ -164,12 +210,12 @@ pub(super) fn validate(
         Some(BucketUrl::Directory(_)) => require(
             !is_for_cloud,
             "remote.url",
-            "is a directory, which has no endpoint and no credentials; a bucket is written s3://name",
+            "is a directory, which has no endpoint, credentials or options; a bucket is written s3://name",
         ),
         Some(BucketUrl::Cloud(..)) => require(
             remote.credentials.is_some(),
             "remote.credentials",
-            "must name their source: static, file, web_identity or instance_role",
+            "must name their source: static, file, web_identity, instance_role or container",
         ),
     }
 }

@@ -72,3 +72,36 @@ fn http_gives_way_to_a_listener_of_an_earlier_config_with_its_port() {
         assert!(config.listeners.http().is_none(), "{other}");
     }
 }
+
+#[test]
+fn the_stores_options_have_any_names_and_keep_their_secrets() {
+    let text = r#"
+        [remote]
+        url = "s3://bucket"
+        credentials = "container"
+        [remote.options]
+        disable_bulk_delete = true
+        proxy_url = "http://user:password@localhost:3128"
+        sse_kms_key_id = "alias/klamm"
+    "#;
+    let config = parse(
+        text,
+        &[("KLAMM__REMOTE__OPTIONS__SESSION_TOKEN", "password")],
+    )
+    .unwrap();
+    assert_eq!(config.remote.options.0["session_token"], "password");
+    let settings = config.settings().unwrap();
+    let shown = [
+        "disable_bulk_delete",
+        "proxy_url",
+        "session_token",
+        "sse_kms_key_id",
+    ]
+    .map(|name| {
+        settings[&format!("remote.options.{name}")]
+            .as_str()
+            .unwrap()
+    });
+    assert_eq!(shown, ["true", "hidden", "hidden", "alias/klamm"]);
+    assert!(!format!("{:?}", config.remote).contains("password"));
+}

@@ -86,20 +86,22 @@ impl Cloud {
     }
 }
 
-/// Answers like STS or IMDSv2. The keys are MinIO's root keys, which have no session token.
+/// Answers like STS, IMDSv2, and the services of ECS and EKS. The keys are MinIO's root keys, which have no session token.
 fn answer(head: &str) -> Option<String> {
     let (id, secret, expiry) = (KEY_ID.1, SECRET.1, "2999-01-01T00:00:00Z");
     let (path, has_session) = (
         head.split(' ').nth(1)?,
         head.contains("metadata-token: session"),
     );
+    let credentials = json!({
+        "AccessKeyId": id, "SecretAccessKey": secret, "Token": "", "Expiration": expiry,
+    });
     match path.trim_start_matches("/latest/meta-data/iam") {
         "/latest/api/token" => Some("session".into()),
         "/security-credentials/" if has_session => Some("broker".into()),
-        "/security-credentials/broker" if has_session => {
-            let credentials = json!({
-                "AccessKeyId": id, "SecretAccessKey": secret, "Token": "", "Expiration": expiry,
-            });
+        "/security-credentials/broker" if has_session => Some(credentials.to_string()),
+        "/v2/credentials/task" => Some(credentials.to_string()),
+        "/v1/credentials" if head.contains("authorization: valid-token") => {
             Some(credentials.to_string())
         }
         _ if path.contains("WebIdentityToken=valid-token") && path.contains("role%2Fbroker") => {
@@ -208,6 +210,38 @@ fn credentials_come_from_a_role_a_web_identity_or_a_file_that_is_renewed() {
     topic.await_offset(LOCAL_START, 20);
     topic.assert_has(0..20);
     brokers.await_no_problem();
+}
+
+#[test]
+#[ignore = "installs MinIO"]
+fn a_container_gets_its_credentials_from_ecs_or_from_eks() {
+    let (cloud, file) = (Cloud::start(), NamedTempFile::new().unwrap());
+    let check = |variables: &[_]| {
+        cloud.run(
+            "config check",
+            &[&[(SOURCE, "container")], variables].concat(),
+        )
+    };
+    let (ecs, eks) = (
+        "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI",
+        "AWS_CONTAINER_CREDENTIALS_FULL_URI",
+    );
+    check(&[(ecs, ""), (eks, "")]).expect(1, ecs);
+    check(&[(ecs, "/v2/credentials/task")]).expect(0, "s3://archive");
+
+    let url = format!("{}/v1/credentials", cloud.credentials_endpoint);
+    let token_file = (
+        "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE",
+        file.path().to_str().unwrap(),
+    );
+    for (token, code, text) in [
+        ("expired-token", 1, "AccessDenied"),
+        ("valid-token\n", 1, "line break"),
+        ("valid-token", 0, "s3://archive"),
+    ] {
+        fs::write(&file, token).unwrap();
+        check(&[(ecs, ""), (eks, &url), token_file]).expect(code, text);
+    }
 }
 
 #[test]

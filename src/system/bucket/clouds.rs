@@ -1,6 +1,7 @@
 //! Builds the client for each cloud. Unless it is given credentials, `object_store` asks the cloud's metadata service. So
 //! every source but `instance_role` must give it some.
 
+use std::fs;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,12 +13,13 @@ use object_store::azure::MicrosoftAzureBuilder;
 use object_store::gcp::GoogleCloudStorageBuilder;
 use object_store::path::Path;
 use object_store::prefix::PrefixStore;
-use object_store::{ObjectStore, RetryConfig};
+use object_store::{ClientOptions, ObjectStore, RetryConfig};
 
 use crate::Bucket;
+use crate::connector::Connector;
 use crate::crc_uploads::CrcUploads;
 use crate::credentials::{CredentialsFile, is_key};
-use crate::transport::Transport;
+use crate::options::Options;
 
 type Result<T> = std::result::Result<T, String>;
 
@@ -25,18 +27,11 @@ type Result<T> = std::result::Result<T, String>;
 const RETRIES_MAX: usize = 2;
 
 pub fn open(cloud: Cloud, name: &str, prefix: Path, config: &Remote) -> Result<Bucket> {
-    let (transport, source) = (
-        Transport::new(config)?,
-        required("credentials", config.credentials)?,
-    );
-    let retries = retries(config);
+    let source = required("credentials", config.credentials)?;
     let mut crc_uploads = None;
     let store = match cloud {
         Cloud::S3 => {
-            let builder = s3(source, config)?
-                .with_bucket_name(name)
-                .with_http_connector(transport)
-                .with_retry(retries);
+            let builder = s3(source, name, config)?;
             let signing = builder.clone().build().map_err(explain)?;
             let with_crc = builder
                 .with_credentials(signing.credentials().clone())
@@ -49,15 +44,15 @@ pub fn open(cloud: Cloud, name: &str, prefix: Path, config: &Remote) -> Result<B
         Cloud::Google => shared(
             google(source, config)?
                 .with_bucket_name(name)
-                .with_http_connector(transport)
-                .with_retry(retries)
+                .with_http_connector(Connector::new(config)?)
+                .with_retry(retries(config))
                 .build(),
         ),
         Cloud::Azure => shared(
             azure(source, config)?
                 .with_container_name(name)
-                .with_http_connector(transport)
-                .with_retry(retries)
+                .with_http_connector(Connector::new(config)?)
+                .with_retry(retries(config))
                 .build(),
         ),
     };
@@ -70,15 +65,8 @@ pub fn open(cloud: Cloud, name: &str, prefix: Path, config: &Remote) -> Result<B
 
 /// The credentials of `[remote]`, for other buckets of the same store. It contacts nobody.
 pub fn s3_credentials(config: &Remote) -> Result<AwsCredentialProvider> {
-    let builder = s3(
-        config.credentials.ok_or("remote.credentials is missing")?,
-        config,
-    )?
-    .with_bucket_name("unused");
-    let store = builder
-        .with_http_connector(Transport::new(config)?)
-        .with_retry(retries(config))
-        .build();
+    let source = config.credentials.ok_or("remote.credentials is missing")?;
+    let store = s3(source, "unused", config)?.build();
     Ok(store
         .map_err(|error| error.to_string())?
         .credentials()
@@ -101,16 +89,26 @@ fn explain(error: object_store::Error) -> String {
     format!("[remote]: {error}")
 }
 
-fn s3(source: CredentialSource, config: &Remote) -> Result<AmazonS3Builder> {
-    let mut builder = AmazonS3Builder::new().with_region(&config.region);
-    if let Some(url) = endpoint("endpoint", &config.endpoint)? {
+fn s3(source: CredentialSource, bucket: &str, config: &Remote) -> Result<AmazonS3Builder> {
+    let (options, mut connector) = (Options::parse(config)?, Connector::new(config)?);
+    let mut builder = options
+        .apply(AmazonS3Builder::new(), AmazonS3Builder::with_config)
+        .with_bucket_name(bucket)
+        .with_region(&config.region)
+        .with_retry(retries(config));
+    if let Some(mut url) = endpoint("endpoint", &config.endpoint)? {
+        if let Some(value) = options.get("virtual_hosted_style_request") {
+            url = with_virtual_host(url, bucket, value)?;
+        }
         builder = builder.with_endpoint(url);
     }
     if let Some(url) = endpoint("credentials_endpoint", &config.credentials_endpoint)? {
         builder = builder
             .with_config(S3Key::StsEndpoint, &url)
-            .with_metadata_endpoint(url);
+            .with_metadata_endpoint(&url);
+        connector.container_endpoint = Some(url).filter(|_| source == CredentialSource::Container);
     }
+    let builder = builder.with_http_connector(connector);
     Ok(match source {
         CredentialSource::Static => builder
             .with_access_key_id(key_id(config)?)
@@ -125,14 +123,59 @@ fn s3(source: CredentialSource, config: &Remote) -> Result<AmazonS3Builder> {
                 required("role_arn", config.role_arn.as_ref())?,
             ),
         CredentialSource::InstanceRole => builder,
+        CredentialSource::Container => with_container_credentials(builder)?,
     })
+}
+
+/// `object_store` expects such an endpoint to name the bucket. Otherwise the store would take the first folder for it.
+fn with_virtual_host(url: String, bucket: &str, option: &str) -> Result<String> {
+    match &*option.to_lowercase() {
+        "false" => Ok(url),
+        "true" => Some(url.replacen("://", &format!("://{bucket}."), 1))
+            .filter(|url| url::Url::parse(url).is_ok())
+            .ok_or("with virtual_hosted_style_request, remote.endpoint needs a host name instead of an IP address".into()),
+        _ => Err("remote.options.virtual_hosted_style_request must be true or false".into()),
+    }
+}
+
+/// ECS sets the first of these variables, and EKS Pod Identity the other two.
+fn with_container_credentials(builder: AmazonS3Builder) -> Result<AmazonS3Builder> {
+    const VARIABLES: [&str; 3] = [
+        "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI",
+        "AWS_CONTAINER_CREDENTIALS_FULL_URI",
+        "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE",
+    ];
+    match VARIABLES.map(|name| std::env::var(name).ok().filter(|value| !value.is_empty())) {
+        [Some(path), ..] => Ok(builder.with_config(S3Key::ContainerCredentialsRelativeUri, path)),
+        // `object_store` would panic.
+        [None, _, Some(file)]
+            if fs::read_to_string(&file).is_ok_and(|token| token.contains(char::is_control)) =>
+        {
+            Err(format!(
+                "the token in {file} must be one line, without a line break"
+            ))
+        }
+        [None, Some(url), Some(token_file)] => Ok(builder
+            .with_config(S3Key::ContainerCredentialsFullUri, url)
+            .with_config(S3Key::ContainerAuthorizationTokenFile, token_file)),
+        _ => {
+            let [path, url, token_file] = VARIABLES;
+            Err(format!(
+                "remote.credentials is container, but neither {path} is set, nor {url} and {token_file}"
+            ))
+        }
+    }
 }
 
 fn google(source: CredentialSource, config: &Remote) -> Result<GoogleCloudStorageBuilder> {
     if config.endpoint.is_some() || config.credentials_endpoint.is_some() {
         return Err("gs:// has no remote.endpoint and no remote.credentials_endpoint".into());
     }
-    let builder = GoogleCloudStorageBuilder::new();
+    let builder = Options::parse(config)?.apply(
+        // With its default, the connector would take the store for a metadata service.
+        GoogleCloudStorageBuilder::new().with_client_options(ClientOptions::new()),
+        GoogleCloudStorageBuilder::with_config,
+    );
     match source {
         CredentialSource::File => Ok(builder.with_service_account_path(file(config)?)),
         CredentialSource::InstanceRole => Ok(builder),
@@ -141,7 +184,12 @@ fn google(source: CredentialSource, config: &Remote) -> Result<GoogleCloudStorag
 }
 
 fn azure(source: CredentialSource, config: &Remote) -> Result<MicrosoftAzureBuilder> {
-    let mut builder = MicrosoftAzureBuilder::new().with_account(key_id(config)?);
+    let mut builder = Options::parse(config)?
+        .apply(
+            MicrosoftAzureBuilder::new(),
+            MicrosoftAzureBuilder::with_config,
+        )
+        .with_account(key_id(config)?);
     if let Some(url) = endpoint("endpoint", &config.endpoint)? {
         builder = builder.with_endpoint(url);
     }

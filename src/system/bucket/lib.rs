@@ -1,8 +1,10 @@
 //! [`Bucket`]: the object store that `[remote]` names, with the few operations that a broker needs.
 
 mod clouds;
+mod connector;
 mod crc_uploads;
 mod credentials;
+mod options;
 #[cfg(test)]
 mod tests;
 mod transport;

@@ -5,14 +5,9 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use http::{HeaderMap, Method, Request, Response, header};
+use http::{HeaderMap, Method, Request, Response, Uri, header};
 use http_body_util::BodyExt;
-use klamm_config::Remote;
-use klamm_transport::{ClientTls, http_agent};
-use object_store::ClientOptions;
-use object_store::client::{
-    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
-};
+use object_store::client::{HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService};
 use ureq::Agent;
 
 use crate::crc_uploads::{CRC_HEADER, CrcVerified};
@@ -21,15 +16,16 @@ use crate::crc_uploads::{CRC_HEADER, CrcVerified};
 const BYTES_PER_SECOND_MIN: u64 = 256 << 10;
 /// More than the largest batch, and than the largest snapshot of the metadata.
 const RESPONSE_BYTES_MAX: u64 = 1 << 31;
-const IDLE_CONNECTIONS_MAX: usize = 32;
 /// How much of the store's explanation an error quotes.
 const MESSAGE_CHARS_MAX: usize = 300;
 
-/// Each request takes one of the runtime's blocking threads. It uses no proxy, and follows no redirect.
+/// Each request takes one of the runtime's blocking threads.
 #[derive(Clone, Debug)]
 pub struct Transport {
-    agent: Agent,
-    timeout: Duration,
+    pub agent: Agent,
+    pub timeout: Duration,
+    /// If set, this URL replaces the scheme and the host of each request.
+    pub endpoint: Option<String>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -37,25 +33,6 @@ pub struct Transport {
 struct Failure(String);
 
 impl Transport {
-    pub fn new(config: &Remote) -> Result<Transport, String> {
-        let tls = match &config.ca_file {
-            Some(file) => Some(
-                ClientTls::trusting(file).map_err(|error| format!("remote.ca_file: {error}"))?,
-            ),
-            None => ClientTls::trusting_system().ok(),
-        };
-        let settings = Agent::config_builder()
-            .http_status_as_error(false)
-            .max_redirects(0)
-            .proxy(None)
-            .max_idle_connections(IDLE_CONNECTIONS_MAX)
-            .max_idle_connections_per_host(IDLE_CONNECTIONS_MAX);
-        Ok(Transport {
-            agent: http_agent(settings.build(), tls),
-            timeout: Duration::from_millis(config.request_timeout_ms),
-        })
-    }
-
     fn send(
         &self,
         request: Request<()>,
@@ -90,16 +67,18 @@ impl Transport {
     }
 }
 
-impl HttpConnector for Transport {
-    fn connect(&self, _: &ClientOptions) -> object_store::Result<HttpClient> {
-        Ok(HttpClient::new(self.clone()))
-    }
-}
-
 #[async_trait]
 impl HttpService for Transport {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        let (head, body) = request.into_parts();
+        let (mut head, body) = request.into_parts();
+        if let Some(endpoint) = &self.endpoint {
+            let url = format!(
+                "{endpoint}{}",
+                head.uri.path_and_query().map_or("", |path| path.as_str())
+            );
+            head.uri = (url.parse::<Uri>())
+                .map_err(|error| HttpError::new(HttpErrorKind::Unknown, error))?;
+        }
         let host = head
             .uri
             .authority()

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf, absolute};
 
 use klamm_config::{
     BucketUrl, Config, ConfigError, CredentialSource, GENERATED_SECRET_FILE, Host, Listener,
-    Remote, Secret, Settings,
+    Remote, Secret, Settings, StoreOptions,
 };
 use klamm_model::plural;
 use klamm_node::{Invitation, request_invitation};
@@ -155,6 +155,15 @@ fn warn_of_bucket(remote: &Remote) {
         warn(
             "the config lacks remote.secret_access_key: add it, or set KLAMM__REMOTE__SECRET_ACCESS_KEY",
         );
+    }
+    for (name, _) in remote
+        .options
+        .shown()
+        .filter(|(_, value)| *value == StoreOptions::HIDDEN)
+    {
+        warn(&format!(
+            "the config lacks the value of remote.options.{name}: copy it from another node"
+        ));
     }
     let files = [
         &remote.backup_key_file,
