@@ -21,8 +21,9 @@ impl Job<'_> {
 
     pub async fn reconcile(&self) -> Result<Outcome> {
         let listed = self.folder().list().await?;
+        let last_sequence = self.last_sequence(&listed);
         let remote = RemoteLog {
-            sequence: self.last_sequence(&listed),
+            sequence: last_sequence.max(self.remote.reconciling_sequence() - 1),
             is_suspect: true,
             ..self.remote.clone()
         };
@@ -37,15 +38,20 @@ impl Job<'_> {
         let is_intact = committed
             .as_ref()
             .is_some_and(|it| it.check_listing(&listed).is_ok());
+        let has_gap = remote.end() < self.local().start;
         if self.policy.config.tier.is_some()
-            && remote.sequence > self.remote.sequence
-            && (!is_intact || remote.end() < self.local().start)
+            && last_sequence > self.remote.sequence
+            && (!is_intact || has_gap)
         {
-            if let Some(later) = self.later_tier().await? {
-                return next
-                    .publish(later, Purpose::Tier)
-                    .await
-                    .map(|()| Outcome::Unfinished);
+            match self.later_tier().await {
+                Ok(Some(later)) => {
+                    next.publish(later, Purpose::Tier).await?;
+                    return Ok(Outcome::Unfinished);
+                }
+                // It may be that of an upload that the suspicion has overtaken, and lack the same objects.
+                Err(error) if error.is_damage() && committed.is_some() && !has_gap => {}
+                Err(error) => return Err(error),
+                Ok(None) => {}
             }
         }
         match (committed, &remote.manifest) {

@@ -1,11 +1,12 @@
 //! Uploads a log's stable records. While one object is on its way, the next is read.
 
+use std::cell::OnceCell;
 use std::ops::Range;
 use std::pin::pin;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use futures_util::{TryStreamExt, stream};
+use futures_util::{StreamExt, TryStreamExt, stream};
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, sleep_until};
 
@@ -13,7 +14,7 @@ use super::job::Job;
 use super::{Result, TierError, storage_error};
 use crate::partition::{FirstBatch, ReadStable, SurveyLog};
 use klamm_engine::tier::{Manifest, ObjectKind, Outcome};
-use klamm_model::{Offset, lock};
+use klamm_model::{ErrorCode, Offset, lock};
 use klamm_record::BatchHeader;
 use klamm_remote::{CHUNK_BYTES, OBJECT_BYTES, ObjectBuilder};
 
@@ -105,13 +106,7 @@ impl Job<'_> {
             let mut manifest = policy
                 .base_for_upload(committed.take(), remote, &survey.log)
                 .map_err(storage_error)?;
-            let start = manifest.end;
-            let added = self.add_objects(&mut manifest, survey.due_to).await;
-            if added.is_err() {
-                // The collector would find them only after the next commit.
-                _ = self.folder().delete(manifest.objects_from(start)).await;
-            }
-            let outcome = match added? {
+            let outcome = match self.add_objects(&mut manifest, survey.due_to).await? {
                 Packing::MissedTombstones => continue,
                 Packing::Behind => Outcome::Unfinished,
                 Packing::CaughtUp => Outcome::Finished,
@@ -136,19 +131,24 @@ impl Job<'_> {
     /// Uploads records that the committed manifest has too. Returns a manifest of only these.
     pub async fn upload_again(&self, offsets: Range<Offset>) -> Result<Manifest> {
         let mut manifest = Manifest::empty_at(offsets.start);
-        let added = self.add_objects(&mut manifest, Some(offsets.end)).await;
-        if added.is_ok() && manifest.end == offsets.end {
-            return Ok(manifest);
-        }
+        let reason = match self.add_objects(&mut manifest, Some(offsets.end)).await {
+            Ok(_) if manifest.end == offsets.end => return Ok(manifest),
+            Ok(_) => "no batch of the leader's log ends there".into(),
+            Err(TierError::Refused(refusal)) if refusal.code == ErrorCode::KafkaStorageError => {
+                refusal.message.to_string()
+            }
+            Err(error) => return Err(error),
+        };
         _ = self.folder().delete(&manifest.objects).await;
-        added?;
+        let (first, end) = (offsets.start, offsets.end);
         Err(storage_error(format!(
-            "the leader's log has no batch that ends before offset {}",
-            offsets.end
+            "can't upload offsets {first} to {} again: {reason}; to give them up, delete the records before offset {end}",
+            end + -1
         ))
         .into())
     }
 
+    /// After a failure, it deletes the new objects, which the collector would find only after the next commit.
     async fn add_objects(&self, manifest: &mut Manifest, limit: Option<Offset>) -> Result<Packing> {
         let compacts = self.policy.config.cleanup_policy.compacts();
         // A part must not replace a whole backup.
@@ -168,19 +168,33 @@ impl Job<'_> {
             needs_tombstones: compacts && !manifest.objects.is_empty(),
             state: Packing::Behind,
         };
+        let (start, failure, mut unused) = (manifest.end, OnceCell::new(), Vec::new());
         {
-            let objects = stream::try_unfold(&mut packer, |it| async {
-                Ok::<_, TierError>(it.next_object().await?.map(|object| (object, it)))
+            let objects = stream::try_unfold(&mut packer, |packer| async {
+                if failure.get().is_some() {
+                    return Ok(None);
+                }
+                Ok::<_, TierError>(packer.next_object().await?.map(|object| (object, packer)))
             });
             let uploads = objects.map_ok(|(object, memory)| async move {
                 let _memory = memory;
                 self.tiers.limits.pace(object.bytes()).await;
                 Ok(object.upload().await?)
             });
+            // An upload that is dropped would still arrive.
             let mut uploaded = pin!(uploads.try_buffered(OBJECTS_IN_MEMORY));
-            while let Some((object, epochs)) = uploaded.try_next().await? {
-                manifest.append(object, &epochs);
+            while let Some(outcome) = uploaded.next().await {
+                match outcome {
+                    Ok((object, _)) if failure.get().is_some() => unused.push(object),
+                    Ok((object, epochs)) => manifest.append(object, &epochs),
+                    Err(error) => _ = failure.set(error),
+                }
             }
+        }
+        if let Some(error) = failure.into_inner() {
+            unused.extend_from_slice(manifest.objects_from(start));
+            _ = self.folder().delete(&unused).await;
+            return Err(error);
         }
         Ok(packer.state)
     }

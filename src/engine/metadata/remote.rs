@@ -167,6 +167,21 @@ impl Topic {
 impl RemoteCommand {
     pub(super) fn decide(&self, image: &MetadataImage, defaults: &BrokerDefaults) -> Decided {
         self.check(image)?;
+        // Replay doesn't check this, since 0.4.0 has accepted such commits.
+        if let RemoteCommand::Commit {
+            partition,
+            sequence,
+            ..
+        } = self
+        {
+            let log = image.remote().log(*partition);
+            if log.is_suspect && *sequence < log.reconciling_sequence() {
+                return Err(Refusal::new(
+                    ErrorCode::InvalidUpdateVersion,
+                    "the manifest has become suspect",
+                ));
+            }
+        }
         let mut commands = vec![MetadataCommand::Remote(self.clone())];
         if self.may_move_leaders() {
             let mut next = image.clone();

@@ -118,6 +118,11 @@ impl RemoteLog {
         }
     }
 
+    /// The least sequence number with which a commit can end a suspicion. It leaves out the number of any job that began earlier.
+    pub fn reconciling_sequence(&self) -> u64 {
+        self.sequence + 2
+    }
+
     /// Whether it is too late to commit this object. Then it is garbage unless the manifest needs it.
     pub fn has_passed(&self, name: ObjectName) -> bool {
         !self.is_suspect

@@ -210,11 +210,11 @@ impl Node {
         let listed = around
             .bucket
             .list(|path| path.0 == partition && task == Task::Reconcile);
-        let sequence = listed
-            .iter()
-            .map(|(_, name)| name.sequence)
-            .fold(log.sequence, u64::max)
-            + 1;
+        let least = match task {
+            Task::Reconcile => log.reconciling_sequence(),
+            _ => log.sequence + 1,
+        };
+        let sequence = (listed.iter().map(|(_, name)| name.sequence + 1)).fold(least, u64::max);
         let mut name = |kind| ObjectName {
             sequence,
             epoch,

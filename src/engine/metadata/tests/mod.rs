@@ -20,6 +20,7 @@ mod metadata_version;
 mod properties;
 mod quotas_and_roles;
 mod recover_partition;
+mod remote;
 mod replay;
 mod sweeps;
 mod topics;
