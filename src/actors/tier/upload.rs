@@ -142,7 +142,8 @@ impl Job<'_> {
         _ = self.folder().delete(&manifest.objects).await;
         let (first, end) = (offsets.start, offsets.end);
         Err(storage_error(format!(
-            "can't upload offsets {first} to {} again: {reason}; to give them up, delete the records before offset {end}",
+            "can't upload offsets {first} to {} again: {reason}; \
+             to give them up, delete the records before offset {end}",
             end + -1
         ))
         .into())

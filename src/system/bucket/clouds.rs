@@ -133,7 +133,7 @@ fn with_virtual_host(url: String, bucket: &str, option: &str) -> Result<String> 
         "false" => Ok(url),
         "true" => Some(url.replacen("://", &format!("://{bucket}."), 1))
             .filter(|url| url::Url::parse(url).is_ok())
-            .ok_or("with virtual_hosted_style_request, remote.endpoint needs a host name instead of an IP address".into()),
+            .ok_or("with virtual_hosted_style_request, remote.endpoint needs a host name".into()),
         _ => Err("remote.options.virtual_hosted_style_request must be true or false".into()),
     }
 }

@@ -77,7 +77,12 @@ impl<Key: FromStr + PartialEq + AsRef<str> + Copy> Options<Key> {
         }
         match key.as_ref().parse() {
             Ok(ClientConfigKey::ProxyUrl | ClientConfigKey::ProxyExcludes) | Err(_) => {}
-            Ok(_) => return Err("isn't supported: of the HTTP client's options, only proxy_url and proxy_excludes are".into()),
+            Ok(_) => {
+                return Err(
+                    "isn't supported: the HTTP client takes only proxy_url and proxy_excludes"
+                        .into(),
+                );
+            }
         }
         if value == StoreOptions::HIDDEN {
             return Err(
