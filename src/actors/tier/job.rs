@@ -61,7 +61,7 @@ impl Job<'_> {
     }
 
     pub fn new_name(&self, kind: ObjectKind) -> ObjectName {
-        new_name(self.remote.sequence + 1, self.epoch, kind)
+        new_name(self.remote.next_sequence(), self.epoch, kind)
     }
 
     pub fn local(&self) -> LocalLog {
@@ -128,7 +128,7 @@ impl Job<'_> {
 
     pub async fn discard(&self) -> Result<Outcome> {
         self.tiers.claim_bucket().await?;
-        self.commit(self.remote.sequence + 1, None).await?;
+        self.commit(self.remote.next_sequence(), None).await?;
         Ok(Outcome::Finished)
     }
 

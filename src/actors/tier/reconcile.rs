@@ -23,7 +23,7 @@ impl Job<'_> {
         let listed = self.folder().list().await?;
         let last_sequence = self.last_sequence(&listed);
         let remote = RemoteLog {
-            sequence: last_sequence.max(self.remote.reconciling_sequence() - 1),
+            sequence: last_sequence,
             is_suspect: true,
             ..self.remote.clone()
         };

@@ -175,7 +175,7 @@ impl RemoteCommand {
         } = self
         {
             let log = image.remote().log(*partition);
-            if log.is_suspect && *sequence < log.reconciling_sequence() {
+            if log.is_suspect && *sequence < log.next_sequence() {
                 return Err(Refusal::new(
                     ErrorCode::InvalidUpdateVersion,
                     "the manifest has become suspect",

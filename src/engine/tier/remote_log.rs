@@ -118,9 +118,10 @@ impl RemoteLog {
         }
     }
 
-    /// The least sequence number with which a commit can end a suspicion. It leaves out the number of any job that began earlier.
-    pub fn reconciling_sequence(&self) -> u64 {
-        self.sequence + 2
+    /// The number for the next commit. After a suspicion it skips the number of any job that began earlier, which must not end
+    /// the suspicion.
+    pub fn next_sequence(&self) -> u64 {
+        self.sequence + if self.is_suspect { 2 } else { 1 }
     }
 
     /// Whether it is too late to commit this object. Then it is garbage unless the manifest needs it.

@@ -210,11 +210,8 @@ impl Node {
         let listed = around
             .bucket
             .list(|path| path.0 == partition && task == Task::Reconcile);
-        let least = match task {
-            Task::Reconcile => log.reconciling_sequence(),
-            _ => log.sequence + 1,
-        };
-        let sequence = (listed.iter().map(|(_, name)| name.sequence + 1)).fold(least, u64::max);
+        let sequence =
+            (listed.iter().map(|(_, name)| name.sequence + 1)).fold(log.next_sequence(), u64::max);
         let mut name = |kind| ObjectName {
             sequence,
             epoch,

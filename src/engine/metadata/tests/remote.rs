@@ -25,7 +25,7 @@ fn a_job_that_began_before_a_suspicion_cannot_end_it() {
         let decided = Change::Remote(commit(sequence)).decide(&image, &decisions::settings());
         decided[0].as_ref().err().map(|refusal| refusal.code)
     };
-    let reconciling = image.remote().log(partition).reconciling_sequence();
+    let reconciling = image.remote().log(partition).next_sequence();
     assert_eq!(
         [2, reconciling].map(refusal),
         [Some(ErrorCode::InvalidUpdateVersion), None]
