@@ -30,8 +30,9 @@ use world::World;
 /// Seeds when nobody asks for more.
 const SEEDS: u64 = 25;
 /// A log that starts within a batch diverges there; a snapshot of the producers is lost before it is needed; a node crashes
-/// after it has cut committed records; a follower gets the start of a topic that it doesn't know to be tiered.
-const RARE_SEEDS: [u64; 4] = [211, 328, 376, 46];
+/// after it has cut committed records; a follower gets the start of a topic that it doesn't know to be tiered; a deposed leader
+/// deletes records of such a topic.
+const RARE_SEEDS: [u64; 5] = [211, 328, 376, 46, 2_701_040_950];
 /// What must happen in [`SEEDS`] runs, or the invariants say little.
 const EXPECTED: [&str; 10] = [
     "uploads",

@@ -203,6 +203,9 @@ impl World {
         let end = self.replicas[node].log.high_watermark();
         let before = Offset((end.0 - self.rng.below(20) as i64).max(0));
         self.truth.release(before);
+        if view.config.tier.is_none() {
+            self.deleted_locally_to = self.deleted_locally_to.max(before);
+        }
         if view.config.tier.is_none() || self.delete_in_metadata(node, before) {
             self.start_at(node, before);
         }
@@ -212,7 +215,8 @@ impl World {
     /// the broker asks the operator to delete the records before its start.
     pub fn close_gap(&mut self, leader: usize) {
         let (remote, start) = (self.latest().remote, self.replicas[leader].start_offset());
-        if remote.tier().is_some() && remote.end() < start && self.elects_uncleanly {
+        let is_explained = self.elects_uncleanly || start <= self.deleted_locally_to;
+        if remote.tier().is_some() && remote.end() < start && is_explained {
             self.delete_in_metadata(leader, start);
         }
     }

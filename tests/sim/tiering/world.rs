@@ -44,6 +44,8 @@ pub struct World {
     pub late: Vec<Request>,
     /// The pointer in the last backup of the metadata.
     pub saved: RemoteLog,
+    /// The furthest deletion by a node that took itself for the leader of an untiered topic.
+    pub deleted_locally_to: Offset,
     pub truth: Truth,
     pub events: Vec<&'static str>,
     pub violation: Option<String>,
@@ -119,6 +121,7 @@ impl World {
             jobs: Default::default(),
             late: Vec::new(),
             saved: RemoteLog::NONE,
+            deleted_locally_to: Offset::ZERO,
             truth: Truth::default(),
             events: Vec::new(),
             violation: None,
