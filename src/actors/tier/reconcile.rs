@@ -60,8 +60,8 @@ impl Job<'_> {
                     .await?;
             }
             (Some(committed), Some(summary)) if summary.purpose == Purpose::Tier => {
-                let mended = next.mend(&committed, &listed).await?;
-                next.publish(mended, Purpose::Tier).await?;
+                let repaired = next.repair(&committed, &listed).await?;
+                next.publish(repaired, Purpose::Tier).await?;
             }
             (None, Some(summary)) if summary.purpose == Purpose::Tier => {
                 let offsets = remote.log_start(Offset::ZERO)..summary.end;
@@ -79,7 +79,7 @@ impl Job<'_> {
     }
 
     /// Replaces a tier's damaged objects, as far as the log has their records.
-    async fn mend(
+    async fn repair(
         &self,
         committed: &RemotePartition<'_>,
         listed: &BTreeMap<ObjectName, u64>,

@@ -1,14 +1,15 @@
 //! Carries out the chores beside the transfers: scrubs, snapshots of the metadata, and purges.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::archiver::Saved;
 use super::{Result, TierError, Tiers};
 use klamm_engine::metadata::MetadataImage;
 use klamm_engine::metadata::remote::{RemoteCommand, Snapshot};
-use klamm_engine::tier::{ObjectKind, RemoteLog, Sweep};
+use klamm_engine::tier::{ObjectKind, ObjectName, RemoteLog, Sweep};
 use klamm_model::{LeaderEpoch, Offset, PartitionId, Timestamp, TopicId};
-use klamm_remote::{Backup, new_name};
+use klamm_remote::{Backup, RemotePartition, new_name};
 
 impl Tiers {
     pub(super) async fn scrub(&self, sweep: Sweep) -> Result<()> {
@@ -23,38 +24,44 @@ impl Tiers {
             return Ok(());
         }
         let current = image.remote().log(id);
-        let checked = self.check_objects(id, current, Offset::ZERO).await;
-        if checked.as_ref().is_err_and(TierError::is_damage)
-            && !current.is_suspect
-            && self.can_mend(id, current).await
-        {
+        let Some(manifest) = &current.manifest else {
+            return Ok(());
+        };
+        let listing = self.open_and_list(id, manifest.name).await;
+        let check_from = |offset| -> Result<()> {
+            let (partition, listed) = listing.as_ref().map_err(TierError::clone)?;
+            Ok(partition.check_listing_from(offset, listed)?)
+        };
+        let is_repairable = (self.repairable_from(id, current))
+            .is_some_and(|offset| check_from(offset).is_err_and(|error| error.is_damage()));
+        if is_repairable && !current.is_suspect {
             // The leader then uploads the records again.
             let partition = Some(id);
             self.commit(RemoteCommand::Suspect { partition }).await?;
         }
-        checked
+        check_from(Offset::ZERO)
     }
 
-    /// Whether this node's replica has what some of the partition's damaged objects had.
-    async fn can_mend(&self, id: PartitionId, log: &RemoteLog) -> bool {
-        let local_start =
-            (self.node.partitions.current().by_id(&id)).map(|replica| replica.gauges().log_start());
-        match local_start.filter(|_| log.tier().is_some()) {
-            Some(start) => {
-                (self.check_objects(id, log, start).await).is_err_and(|error| error.is_damage())
-            }
-            None => log.is_copy(),
+    /// The offset from which the partition's objects could be uploaded again.
+    fn repairable_from(&self, id: PartitionId, log: &RemoteLog) -> Option<Offset> {
+        match log.tier() {
+            Some(_) => (self.node.partitions.current().by_id(&id))
+                .map(|replica| replica.gauges().log_start()),
+            None => log.is_copy().then_some(Offset::ZERO),
         }
     }
 
-    async fn check_objects(&self, id: PartitionId, log: &RemoteLog, from: Offset) -> Result<()> {
-        let Some(manifest) = &log.manifest else {
-            return Ok(());
-        };
+    async fn open_and_list(
+        &self,
+        id: PartitionId,
+        manifest: ObjectName,
+    ) -> Result<(RemotePartition<'_>, BTreeMap<ObjectName, u64>)> {
         let (reader, cluster) = (self.reader()?, &self.node.cluster);
-        let partition = reader.open(cluster, id, manifest.name).await?;
-        let listed = reader.archive.partition(cluster, id).list().await?;
-        Ok(partition.check_listing_from(from, &listed)?)
+        let partition = reader.open(cluster, id, manifest).await?;
+        Ok((
+            partition,
+            reader.archive.partition(cluster, id).list().await?,
+        ))
     }
 
     async fn sweep(
