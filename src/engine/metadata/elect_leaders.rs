@@ -64,8 +64,7 @@ pub fn not_led_by_preferred(image: &MetadataImage) -> impl Iterator<Item = Topic
     needing_election(image, ElectionType::Preferred).filter(|name| {
         let topic = image.topic_by_name(name.topic.as_str());
         let partition = topic.and_then(|topic| topic.partition(name.partition));
-        let can_serve =
-            |id| image.remote().has_bucket(id) || topic.is_some_and(|topic| !topic.is_tiered());
+        let can_serve = |id| topic.is_some_and(|topic| !image.remote().lacks_bucket_for(topic, id));
         partition.is_some_and(|now| {
             let preferred = now.replicas.first();
             preferred
@@ -101,18 +100,15 @@ pub fn elect_leader(
         ElectionType::Unclean => leader != BrokerId::NONE,
     };
     let change = change.filter(|change| change.leader.is_some_and(elects));
-    let mut refusal = election.unavailable();
-    let preferred = now
-        .replicas
-        .first()
-        .filter(|_| election == ElectionType::Preferred && topic.is_tiered());
-    if preferred.is_some_and(|id| !image.remote().has_bucket(*id)) {
-        refusal = Refusal::new(
-            refusal.code,
-            "The preferred replica's broker hasn't reached the bucket.",
-        );
-    }
-    let change = change.ok_or(refusal)?;
+    let change = change.ok_or_else(|| match (election, now.replicas.first()) {
+        (ElectionType::Preferred, Some(id)) if image.remote().lacks_bucket_for(topic, *id) => {
+            Refusal::new(
+                ErrorCode::PreferredLeaderNotAvailable,
+                "The preferred replica's broker hasn't reached the bucket.",
+            )
+        }
+        _ => election.unavailable(),
+    })?;
     Ok(of_topic(topic, vec![change]).into_iter().collect())
 }
 

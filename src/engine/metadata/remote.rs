@@ -129,6 +129,11 @@ impl RemoteState {
         self.brokers.contains_key(&broker)
     }
 
+    /// Whether the topic is tiered, and the broker hasn't found the bucket.
+    pub(super) fn lacks_bucket_for(&self, topic: &Topic, broker: BrokerId) -> bool {
+        topic.is_tiered() && !self.has_bucket(broker)
+    }
+
     /// Whether any broker has a backup key.
     pub fn has_backups(&self) -> bool {
         self.brokers.values().any(Option::is_some)
