@@ -131,8 +131,7 @@ fn s3(source: CredentialSource, bucket: &str, config: &Remote) -> Result<AmazonS
 fn with_virtual_host(url: String, bucket: &str, option: &str) -> Result<String> {
     match &*option.to_lowercase() {
         "false" => Ok(url),
-        "true" => Some(url.replacen("://", &format!("://{bucket}."), 1))
-            .filter(|url| url::Url::parse(url).is_ok())
+        "true" => endpoint_url(&url, Some(bucket))
             .ok_or("with virtual_hosted_style_request, remote.endpoint needs a host name".into()),
         _ => Err("remote.options.virtual_hosted_style_request must be true or false".into()),
     }
@@ -226,19 +225,27 @@ fn file(config: &Remote) -> Result<&str> {
     )
 }
 
-/// The signer panics if it can't parse a URL.
 fn endpoint(key: &str, url: &Option<String>) -> Result<Option<String>> {
     let parse = |text: &String| {
-        let parsed = url::Url::parse(text)
-            .ok()
-            .filter(|_| !text.contains(['@', '?', '#']));
-        let parsed = parsed.filter(|it| {
-            ["http", "https"].contains(&it.scheme()) && it.as_str().parse::<http::Uri>().is_ok()
-        });
-        let parsed = parsed.ok_or_else(|| {
+        let normalized = url::Url::parse(text).ok();
+        let checked = normalized.and_then(|url| endpoint_url(url.as_str(), None));
+        checked.ok_or_else(|| {
             format!("remote.{key} must be like https://host:port, without a user name or a query")
-        })?;
-        Ok(parsed.as_str().trim_end_matches('/').into())
+        })
     };
     url.as_ref().map(parse).transpose()
+}
+
+/// A store's URL, with the bucket before its host if a bucket is given. `None` if `object_store` can't use the URL.
+pub fn endpoint_url(url: &str, bucket: Option<&str>) -> Option<String> {
+    let parsed: http::Uri = url
+        .parse()
+        .ok()
+        .filter(|_| !url.contains(['@', '?', '#']))?;
+    let scheme = (parsed.scheme_str()).filter(|scheme| ["http", "https"].contains(scheme))?;
+    let bucket = bucket.map(|name| format!("{name}.")).unwrap_or_default();
+    let path = parsed.path().trim_end_matches('/');
+    let endpoint = format!("{scheme}://{bucket}{}{path}", parsed.authority()?);
+    // The signer uses this stricter parser, and panics if that fails.
+    url::Url::parse(&endpoint).ok().map(|_| endpoint)
 }

@@ -26,8 +26,9 @@ use object_store::{GetOptions, ObjectStore, ObjectStoreExt};
 
 use crc_uploads::CrcUploads;
 
-pub use clouds::s3_credentials;
+pub use clouds::{endpoint_url, s3_credentials};
 pub use object_store::aws::AwsCredentialProvider;
+pub use transport::{code_and_explanation, upload_time};
 
 /// The result of a request.
 pub type Result<T, E = BucketError> = std::result::Result<T, E>;

@@ -40,7 +40,7 @@ impl Transport {
         mut bytes: Vec<u8>,
     ) -> Result<Response<Bytes>, ureq::Error> {
         let crc = request.headers().get(CRC_HEADER).cloned();
-        let timeout = self.timeout + Duration::from_secs(body.len() as u64 / BYTES_PER_SECOND_MIN);
+        let timeout = self.timeout + upload_time(body);
         let request = self
             .agent
             .configure_request(request)
@@ -117,19 +117,29 @@ fn requested_bytes(headers: &HeaderMap) -> Option<usize> {
     Some(last.parse::<usize>().ok()? + 1 - first.parse::<usize>().ok()?)
 }
 
-/// A missing object is no refusal. The rest of the body is left out, since it may repeat the request's token.
-fn refusal(response: &Response<Bytes>) -> Option<String> {
-    let status = Some(response.status()).filter(|it| !it.is_success())?;
+/// How much longer a request with this body may take than a request without a body.
+pub fn upload_time(body: &[u8]) -> Duration {
+    Duration::from_secs(body.len() as u64 / BYTES_PER_SECOND_MIN)
+}
+
+/// The store's code for an error, and a text with the status, the code and the store's message. The rest of the body is
+/// left out, since it may repeat the request's token.
+pub fn code_and_explanation(response: &Response<Bytes>) -> (Option<String>, String) {
     let body = String::from_utf8_lossy(response.body());
     let element = |name: &str| {
         let text = body.split_once(&format!("<{name}>"))?.1.split('<').next()?;
-        Some(String::from_iter(
-            text.chars()
-                .filter(|it| !it.is_control())
-                .take(MESSAGE_CHARS_MAX),
-        ))
+        Some(String::from_iter(text.chars().take(MESSAGE_CHARS_MAX)))
     };
-    let hint = match (status.as_u16(), element("Code").as_deref()) {
+    let (status, code) = (response.status().to_string(), element("Code"));
+    let parts = [Some(status), code.clone(), element("Message")];
+    (code, Vec::from_iter(parts.into_iter().flatten()).join(": "))
+}
+
+/// A missing object is no refusal.
+fn refusal(response: &Response<Bytes>) -> Option<String> {
+    let status = Some(response.status()).filter(|status| !status.is_success())?;
+    let (code, explanation) = code_and_explanation(response);
+    let hint = match (status.as_u16(), code.as_deref()) {
         (404, Some("NoSuchKey" | "BlobNotFound")) => return None,
         (404, Some(_)) => "; see remote.url",
         (404, None) => "; see remote.endpoint",
@@ -139,10 +149,5 @@ fn refusal(response: &Response<Bytes>) -> Option<String> {
         (401 | 403, _) => "; see remote.credentials",
         _ => "",
     };
-    let parts = [
-        Some(status.to_string()),
-        element("Code"),
-        element("Message"),
-    ];
-    Some(Vec::from_iter(parts.into_iter().flatten()).join(": ") + hint)
+    Some(explanation.replace(char::is_control, "") + hint)
 }

@@ -8,6 +8,7 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
 use http::{Method, Request, Response};
 use http_body_util::BodyExt;
+use klamm_bucket::{code_and_explanation, upload_time};
 use klamm_connect::{
     ConfigError, Error, ErrorKind, HttpClient, Proxy, Result, Sandbox, Settings, async_trait,
 };
@@ -18,11 +19,8 @@ use object_store::client::{
     self, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
 };
 
-/// A request may take this long, plus the time for its body at [`BYTES_PER_SECOND_MIN`].
+/// A request may take this long, plus the [`upload_time`] of its body.
 const TIMEOUT: Duration = Duration::from_secs(60);
-const BYTES_PER_SECOND_MIN: usize = 256 << 10;
-/// How much of the store's explanation an error quotes.
-const MESSAGE_CHARS_MAX: usize = 300;
 /// The codes of client errors that pass. A task that starts again reads a renewed token from its placeholder.
 const TRANSIENT_CODES: &[&str] = &[
     "BadDigest",
@@ -109,8 +107,7 @@ impl Transport {
         if self.sends_digest && request.method() == Method::PUT {
             request = self.with_digest(request).await?;
         }
-        let upload_seconds = request.body().len() / BYTES_PER_SECOND_MIN;
-        let limit = TIMEOUT + Duration::from_secs(upload_seconds as u64);
+        let limit = TIMEOUT + upload_time(request.body());
         let response = tokio::time::timeout(limit, self.client.send(request)).await;
         let response = response
             .map_err(|_| Error::retriable(format!("the store didn't answer within {limit:?}")))??;
@@ -143,32 +140,22 @@ impl HttpService for Transport {
     }
 }
 
-/// A missing object and a failed condition are no failures. The rest of the body is left out, since it may repeat the
-/// request's session token.
+/// A missing object and a failed condition are no failures.
 fn failure(response: &Response<Bytes>, has_succeeded: bool) -> Option<Error> {
     let status = response.status();
     if status.is_success() {
         return None;
     }
-    let body = String::from_utf8_lossy(response.body());
-    let element = |name: &str| {
-        let (_, rest) = body.split_once(&format!("<{name}>"))?;
-        let text = rest.split('<').next()?.chars().take(MESSAGE_CHARS_MAX);
-        Some(text.collect::<String>())
-    };
-    let code = element("Code").unwrap_or_default();
-    let mut message = format!("the store answers {status}");
-    for detail in [element("Code"), element("Message")].into_iter().flatten() {
-        message = format!("{message}: {detail}");
-    }
-    match (status.as_u16(), code.as_str()) {
+    let (code, explanation) = code_and_explanation(response);
+    let message = format!("the store answers {explanation}");
+    match (status.as_u16(), code.as_deref().unwrap_or_default()) {
         (_, "NoSuchBucket") => Some(Error::fatal(format!("{message}; see s3.bucket.name"))),
         (304 | 404 | 409 | 412, _) => None,
         (300..=399, _) => Some(Error::fatal(format!("{message}; see s3.region"))),
         (408 | 429 | 500 | 502.., _) => Some(Error::retriable(message)),
         (_, code) if TRANSIENT_CODES.contains(&code) => Some(Error::retriable(message)),
         // An answer to HEAD.
-        (400, "") if body.is_empty() => Some(Error::retriable(format!(
+        (400, "") if response.body().is_empty() => Some(Error::retriable(format!(
             "{message}; aws.session.token may have expired, or s3.region may be wrong"
         ))),
         (400 | 401 | 403, code) if has_succeeded && CREDENTIAL_CODES.contains(&code) => {

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::TryStreamExt;
-use http::{HeaderMap, HeaderValue, Uri};
+use http::{HeaderMap, HeaderValue};
+use klamm_bucket::endpoint_url;
 use klamm_connect::{ConfigError, Error, RESPONSE_BYTES_MAX, Result, Sandbox, Settings};
 use object_store::aws::AmazonS3Builder;
 use object_store::path::Path;
@@ -193,21 +194,8 @@ fn name<'a>(settings: &'a Settings, key: &str) -> Result<&'a str, ConfigError> {
     }
 }
 
-/// The store's URL, with the bucket before its host if one is given.
 fn endpoint(url: &str, bucket: Option<&str>) -> Result<String, ConfigError> {
-    let build = || {
-        let parsed: Uri = url
-            .parse()
-            .ok()
-            .filter(|_| !url.contains(['@', '?', '#']))?;
-        let scheme = (parsed.scheme_str()).filter(|it| ["http", "https"].contains(it))?;
-        let bucket = bucket.map(|name| format!("{name}.")).unwrap_or_default();
-        let path = parsed.path().trim_end_matches('/');
-        let endpoint = format!("{scheme}://{bucket}{}{path}", parsed.authority()?);
-        // The signer parses it with this stricter parser, and panics if it can't.
-        url::Url::parse(&endpoint).ok().map(|_| endpoint)
-    };
-    build().ok_or_else(|| {
+    endpoint_url(url, bucket).ok_or_else(|| {
         let message = "must be like https://host:port, without a user name or a query, \
              and with a host name if s3.path.style.access.enabled is false";
         ConfigError::new("store.url", message)
