@@ -23,7 +23,7 @@ use crate::options::Options;
 
 type Result<T> = std::result::Result<T, String>;
 
-/// The callers try again themselves, so this only hides a closed connection or a brief overload.
+/// The callers try again themselves, so this only hides a closed connection or a brief fault. The transport waits out throttling.
 const RETRIES_MAX: usize = 2;
 
 pub fn open(cloud: Cloud, name: &str, prefix: Path, config: &Remote) -> Result<Bucket> {

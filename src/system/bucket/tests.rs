@@ -157,6 +157,19 @@ async fn an_object_is_uploaded_again_if_the_store_cannot_copy_it() {
 }
 
 #[tokio::test]
+async fn a_throttled_request_is_repeated_until_its_timeout() {
+    for status in ["429 Too Many Requests", "503 Service Unavailable"] {
+        let store = MockStore::start_with("GET ", status.into(), |config| {
+            config.request_timeout_ms = 2000;
+        });
+        let error = store.bucket.get("first", None).await.unwrap_err();
+        assert!(error.to_string().contains(status), "{error}");
+        let attempts = store.requests.try_iter().count();
+        assert!((4..=8).contains(&attempts), "{attempts} attempts");
+    }
+}
+
+#[tokio::test]
 async fn uploads_and_copies_ask_for_encryption_and_deletions_can_do_without_the_bulk_call() {
     let store = MockStore::accepting(|config| {
         config.options = options(&[

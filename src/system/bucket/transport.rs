@@ -1,11 +1,11 @@
 //! [`Transport`]: carries the requests of `object_store`, and explains the store's refusals.
 
-use std::io::Read;
-use std::time::Duration;
+use std::io::{self, Read};
+use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use http::{HeaderMap, Method, Request, Response, Uri, header};
+use http::{HeaderMap, Method, Request, Response, StatusCode, Uri, header};
 use http_body_util::BodyExt;
 use object_store::client::{HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService};
 use ureq::Agent;
@@ -18,6 +18,14 @@ const BYTES_PER_SECOND_MIN: u64 = 256 << 10;
 const RESPONSE_BYTES_MAX: u64 = 1 << 31;
 /// How much of the store's explanation an error quotes.
 const MESSAGE_CHARS_MAX: usize = 300;
+/// The statuses with which a store asks for fewer requests.
+const THROTTLED: [StatusCode; 2] = [
+    StatusCode::TOO_MANY_REQUESTS,
+    StatusCode::SERVICE_UNAVAILABLE,
+];
+/// The pause before a throttled request is repeated. It doubles each time.
+const PAUSE_MIN: Duration = Duration::from_millis(50);
+const PAUSE_MAX: Duration = Duration::from_secs(2);
 
 /// Each request takes one of the runtime's blocking threads.
 #[derive(Clone, Debug)]
@@ -33,6 +41,29 @@ pub struct Transport {
 struct Failure(String);
 
 impl Transport {
+    /// Repeats a throttled request until the timeout. Otherwise a restore would fail at the first of its many requests that
+    /// is refused a few times in a row.
+    async fn send_patiently(
+        &self,
+        request: Request<()>,
+        body: Bytes,
+    ) -> Result<Response<Bytes>, ureq::Error> {
+        let (began, mut pause) = (Instant::now(), PAUSE_MIN);
+        loop {
+            let (transport, request, body) = (self.clone(), request.clone(), body.clone());
+            // Each blocking thread may have its own heap, which would keep the memory of the chunks that it has downloaded.
+            let buffer = Vec::with_capacity(requested_bytes(request.headers()).unwrap_or(0));
+            let sent = tokio::task::spawn_blocking(move || transport.send(request, &body, buffer));
+            let response = sent.await.map_err(io::Error::from)??;
+            if !THROTTLED.contains(&response.status()) || began.elapsed() >= self.timeout {
+                return Ok(response);
+            }
+            // Requests that were refused together must not come back together.
+            tokio::time::sleep(pause.mul_f32(0.5 + fastrand::f32() / 2.0)).await;
+            pause = PAUSE_MAX.min(pause * 2);
+        }
+    }
+
     fn send(
         &self,
         request: Request<()>,
@@ -84,17 +115,9 @@ impl HttpService for Transport {
             .authority()
             .map(ToString::to_string)
             .unwrap_or_default();
-        let (transport, body) = (self.clone(), body.collect().await?.to_bytes());
-        // Each blocking thread may have its own heap, which would keep the memory of the chunks that it has downloaded.
-        let buffer = Vec::with_capacity(requested_bytes(&head.headers).unwrap_or(0));
-        let sent = tokio::task::spawn_blocking(move || {
-            transport.send(Request::from_parts(head, ()), &body, buffer)
-        })
-        .await;
+        let (request, body) = (Request::from_parts(head, ()), body.collect().await?);
         // The kind `Request` is repeated, which is safe since no object ever changes.
-        let (kind, reason) = match sent
-            .map_err(|panic| HttpError::new(HttpErrorKind::Unknown, panic))?
-        {
+        let (kind, reason) = match self.send_patiently(request, body.to_bytes()).await {
             Err(error) => (
                 HttpErrorKind::Request,
                 format!("the request to {host} failed: {error}"),
