@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::{fs, io};
 
 use bytes::Bytes;
-use futures_util::{StreamExt, TryStreamExt, stream};
+use futures_util::{StreamExt, stream};
 use klamm_config::{BucketUrl, Remote};
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;
@@ -29,6 +29,10 @@ use crc_uploads::CrcUploads;
 pub use clouds::{endpoint_url, s3_credentials};
 pub use object_store::aws::AwsCredentialProvider;
 pub use transport::{code_and_explanation, upload_time};
+
+/// What one of Azure's bulk deletions takes. Given more, `object_store` sends up to 20 such requests at once, and a slow
+/// store finishes none of them in time.
+const DELETIONS_AT_ONCE: usize = 256;
 
 /// The result of a request.
 pub type Result<T, E = BucketError> = std::result::Result<T, E>;
@@ -178,22 +182,18 @@ impl Bucket {
             })
             .await;
         }
-        let paths = Vec::from_iter(
-            names
-                .iter()
-                .map(|name| Ok(format!("{folder}/{name}").into())),
-        );
-        let deleted = self
-            .store
-            .delete_stream(stream::iter(paths).boxed())
-            .map(|it| match it {
-                Ok(_) | Err(object_store::Error::NotFound { .. }) => Ok(()),
-                Err(error) => Err(error),
-            });
-        deleted
-            .try_collect()
-            .await
-            .map_err(unavailable("delete from", folder))
+        for names in names.chunks(DELETIONS_AT_ONCE) {
+            let path_of = |name: &String| Ok(format!("{folder}/{name}").into());
+            let paths = stream::iter(Vec::from_iter(names.iter().map(path_of)));
+            let mut results = self.store.delete_stream(paths.boxed());
+            while let Some(result) = results.next().await {
+                match result {
+                    Ok(_) | Err(object_store::Error::NotFound { .. }) => {}
+                    Err(error) => return Err(unavailable("delete from", folder)(error)),
+                }
+            }
+        }
+        Ok(())
     }
 }
 
