@@ -28,7 +28,7 @@ jobs:
       matrix:
         command: >-
           ${{ fromJSON((github.event_name == 'schedule' || github.ref_type == 'tag')
-            && '["run", "full clients java", "full upgrades interfaces", "full examples containers packages", "full searches"]'
+            && '["run", "full clients java", "full stores upgrades interfaces", "full examples containers packages", "full searches"]'
             || '["run"]') }}
     runs-on: ubuntu-24.04
     timeout-minutes: 90

@@ -18,6 +18,7 @@ mod outage;
 mod reading;
 mod replicas;
 mod s3;
+mod stores;
 mod topic_restore;
 
 use std::fmt::Debug;
