@@ -25,6 +25,8 @@ const RETRY_DELAY_MS: i64 = 100;
 /// How long an id outlives the connection that it ends with. The producer may still ask for its last outcome.
 const DISCONNECTED_EXPIRATION_MS: i64 = 5 * 60 * 1000;
 
+const COMMITTING: TransactionState = TransactionState::Prepare(Outcome::Commit);
+
 struct Waiting<T> {
     request: Request,
     to: T,
@@ -37,6 +39,8 @@ struct Write<T> {
     producers: Vec<T>,
     /// Have added partitions.
     adders: Vec<T>,
+    /// The state that it stores.
+    state: Option<TransactionState>,
 }
 
 impl<T> Default for Write<T> {
@@ -44,6 +48,7 @@ impl<T> Default for Write<T> {
         Write {
             producers: Vec::new(),
             adders: Vec::new(),
+            state: None,
         }
     }
 }
@@ -116,6 +121,12 @@ impl<T> Entry<T> {
 
     fn is_running(&self) -> bool {
         self.state().is_some_and(|state| state.is_running())
+    }
+
+    /// Whether a commit is decided or being decided, and may lack markers.
+    pub fn is_committing(&self) -> bool {
+        let written = self.write.as_ref().and_then(|write| write.state);
+        [self.state(), written].contains(&Some(COMMITTING))
     }
 
     /// Whether nothing is stored or under way.
@@ -239,8 +250,18 @@ impl<T> Entry<T> {
         requests: impl IntoIterator<Item = Waiting<T>>,
     ) {
         let mut addition = None;
-        for waiting in requests {
+        for mut waiting in requests {
             let decision = self.decide(&waiting.request);
+            let commits = matches!(
+                &decision,
+                Ok(Decision::Write(next) | Decision::WriteFirst(next)) if next.state == COMMITTING
+            );
+            if let Some(until) = commits.then(|| context.hold.keep_back(&self.id)).flatten() {
+                // Not every client repeats a refused commit.
+                waiting.until = until.max(context.now.uptime) + WAIT_MS_MAX;
+                self.wait(context, waiting);
+                continue;
+            }
             let may_write = self.write.is_none() && addition.is_none();
             match (decision, &waiting.request) {
                 // The write may begin a transaction.
@@ -266,8 +287,11 @@ impl<T> Entry<T> {
             }
         }
         if let Some(Addition { next, adders, .. }) = addition {
-            let producers = Vec::new();
-            self.begin_write(context, Some(next), Write { producers, adders });
+            let write = Write {
+                adders,
+                ..Write::default()
+            };
+            self.begin_write(context, Some(next), write);
         }
     }
 
@@ -303,7 +327,9 @@ impl<T> Entry<T> {
                 self.disconnected = known.map(TransactionMetadata::current);
                 Ok(decide::disconnect(known))
             }
-            Request::Describe(_) | Request::List => unreachable!("the shard answers these"),
+            Request::Describe(_) | Request::List | Request::Hold { .. } | Request::Release(_) => {
+                unreachable!("the shard answers these")
+            }
         }
     }
 
@@ -354,7 +380,8 @@ impl<T> Entry<T> {
         metadata: Option<TransactionMetadata>,
         write: Write<T>,
     ) {
-        self.write = Some(write);
+        let state = metadata.as_ref().map(|next| next.state);
+        self.write = Some(Write { state, ..write });
         if !self.is_running() {
             // If this write doesn't begin a transaction, a later one sets the time again.
             self.started = context.now.uptime;

@@ -23,6 +23,15 @@ pub enum Request {
     Describe(TransactionalId),
     /// Answered with [`Answer::Listed`].
     List,
+    /// Keeps new commits back. Answered with [`Answer::Done`] when all commits that are under way have their markers.
+    Hold {
+        /// Identifies the hold.
+        number: u64,
+        /// After this time it ends by itself.
+        ms: i64,
+    },
+    /// Ends a hold. Answered with [`Answer::Done`] if that has lasted until now.
+    Release(u64),
 }
 
 impl Request {
@@ -35,7 +44,7 @@ impl Request {
             | Request::End(id, _)
             | Request::Disconnect(id)
             | Request::Describe(id) => Some(id),
-            Request::List => None,
+            Request::List | Request::Hold { .. } | Request::Release(_) => None,
         }
     }
 }

@@ -16,6 +16,7 @@
 //! | `decide` | the answer to each request in each state |
 //! | `entry` | an id with its waiting requests, writes and deadlines |
 //! | `connections` | recognises an EndTxn that was delayed on an abandoned connection |
+//! | `hold` | keeps commits back while a restore point is taken |
 //! | `shard` | all ids of the partition: timers, expiry, the interface to the runtime |
 //! | `records` | Kafka's format of `__transaction_state` |
 //!
@@ -24,6 +25,7 @@
 mod connections;
 mod decide;
 mod entry;
+mod hold;
 mod messages;
 mod metadata;
 mod records;

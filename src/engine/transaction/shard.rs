@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::decide::check_init;
 use super::entry::Entry;
+use super::hold::Hold;
 use super::{
     Answer, IDS_MAX, Listed, Request, TransactionRecord, TransactionSettings, TransactionalId,
 };
@@ -33,6 +34,7 @@ pub(super) struct Context<T> {
     pub effects: Vec<TransactionEffect<T>>,
     /// How often this coordinator has aborted a transaction because of its timeout.
     pub timeouts: i64,
+    pub hold: Hold<T>,
 }
 
 impl<T> Context<T> {
@@ -110,6 +112,7 @@ impl<T> TransactionShard<T> {
                 },
                 effects: Vec::new(),
                 timeouts: 0,
+                hold: Hold::default(),
             },
         }
     }
@@ -122,6 +125,7 @@ impl<T> TransactionShard<T> {
     ) {
         let entry = (self.entries.entry(id.clone())).or_insert_with(|| Entry::new(id.clone()));
         change(entry, &mut self.context);
+        self.context.hold.observe(id, entry.is_committing());
         self.deadlines.set(id, entry.deadline());
         self.expiries
             .set(id, entry.expiry(self.settings.id_expiration_ms));
@@ -168,7 +172,31 @@ impl<T> TransactionShard<T> {
         Answer::Listed(listed.collect())
     }
 
+    fn answer_for_all(&mut self, request: &Request, to: T) {
+        let (context, lapsed) = (&mut self.context, ErrorCode::RequestTimedOut.into());
+        match *request {
+            Request::Hold { number, ms } => {
+                let replaced = context.hold.begin(number, context.now.uptime + ms, to);
+                context.answer_all(replaced, &Answer::Refused(lapsed));
+            }
+            Request::Release(number) if context.hold.has_lasted(number) => {
+                context.answer(to, Answer::Done);
+                self.end_hold();
+            }
+            Request::Release(_) => context.answer(to, Answer::Refused(lapsed)),
+            _ => self.context.answer(to, self.list()),
+        }
+    }
+
+    fn end_hold(&mut self) {
+        for id in self.context.hold.end() {
+            self.update(&id, Entry::advance);
+        }
+    }
+
     fn take_effects(&mut self) -> Vec<TransactionEffect<T>> {
+        let served = self.context.hold.take_served();
+        self.context.answer_all(served, &Answer::Done);
         std::mem::take(&mut self.context.effects)
     }
 }
@@ -213,7 +241,7 @@ impl<T: Send + 'static> Core for TransactionShard<T> {
         self.context.now = now;
         match (self.admit(&request), request.transactional_id().cloned()) {
             (Err(refusal), _) => self.context.answer(to, Answer::Refused(refusal)),
-            (Ok(()), None) => self.context.answer(to, self.list()),
+            (Ok(()), None) => self.answer_for_all(&request, to),
             (Ok(()), Some(id)) if matches!(request, Request::Describe(_)) => {
                 self.context.answer(to, self.describe(&id));
             }
@@ -241,14 +269,21 @@ impl<T: Send + 'static> Core for TransactionShard<T> {
     }
 
     fn next_tick(&self) -> Option<Uptime> {
-        [self.deadlines.first(), self.expiries.first()]
-            .into_iter()
-            .flatten()
-            .min()
+        [
+            self.deadlines.first(),
+            self.expiries.first(),
+            self.context.hold.deadline(),
+        ]
+        .into_iter()
+        .flatten()
+        .min()
     }
 
     fn tick(&mut self, now: Now) -> Vec<TransactionEffect<T>> {
         self.context.now = now;
+        if (self.context.hold.deadline()).is_some_and(|until| until <= now.uptime) {
+            self.end_hold();
+        }
         for id in self.deadlines.due(now.uptime).collect::<Vec<_>>() {
             self.update(&id, Entry::advance);
         }

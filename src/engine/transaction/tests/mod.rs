@@ -1,6 +1,7 @@
 //! Tests of the coordinator's core, with a runtime that commits on request.
 
 mod epochs;
+mod holds;
 mod limits;
 mod records;
 mod transactions;
