@@ -53,6 +53,8 @@ section! {
         garbage_delay_ms: u64 = 10 * MINUTE_MS,
         /// How long the objects of a deleted topic are kept, so that it can be restored.
         delete_delay_ms: u64 = DAY_MS,
+        /// How long restore points keep what was removed. It outlasts a long weekend.
+        keep_points_ms: u64 = 4 * DAY_MS,
         /// How often each partition's objects are listed, to find missing and abandoned ones.
         scrub_interval_ms: u64 = DAY_MS,
         /// Further options for the store's client, such as a proxy or server-side encryption.
@@ -178,6 +180,7 @@ pub(super) fn validate(
     key!(remote.request_timeout_ms).timeout()?;
     key!(remote.garbage_delay_ms).interval()?;
     key!(remote.delete_delay_ms).at_most(3650 * DAY_MS)?;
+    key!(remote.keep_points_ms).at_most(3650 * DAY_MS)?;
     key!(remote.scrub_interval_ms).between(1, 30 * DAY_MS)?;
     require(
         is_name(&remote.region),

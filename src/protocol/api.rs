@@ -446,4 +446,14 @@ apis! {
         needs Cluster(Alter);
     DescribeClientMetrics = 1022, describe_client_metrics, message_pack 0..=0,
         needs Cluster(Describe);
+    DescribeBackup = 1023, describe_backup, message_pack 0..=0,
+        needs Cluster(Describe);
+    ListRestorePoints = 1024, list_restore_points, message_pack 0..=0,
+        needs Cluster(Describe);
+    CheckBackup = 1025, check_backup, message_pack 0..=0,
+        needs Cluster(Describe);
+    EraseBackup = 1026, erase_backup, message_pack 0..=0,
+        needs Cluster(Alter);
+    RestoreBackup = 1027, restore_backup, message_pack 0..=0,
+        needs Cluster(Alter);
 }

@@ -1,6 +1,6 @@
 //! [`Archive`]: the bucket's layout. Nothing here is cached.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -8,15 +8,16 @@ use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use klamm_bucket::{Bucket, BucketError, Result};
 use klamm_config::Remote;
-use klamm_engine::tier::{Claim, DataObject, KeyId, Manifest, ObjectKind, ObjectName};
+use klamm_engine::tier::{Claim, DataObject, Home, KeyId, Manifest, ObjectKind, ObjectName};
 use klamm_model::{ClusterId, LeaderEpoch, PartitionId, TopicId};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use uuid::Uuid;
 
-use crate::Backup;
 use crate::block::{self, BackupKey};
+use crate::listing::NOTE_ENDING;
 use crate::spare_buffers::SpareBuffers;
+use crate::{Backup, Listing};
 
 const PAGES_AT_ONCE: usize = 16;
 
@@ -28,7 +29,7 @@ pub struct Archive {
     pub(crate) spare_buffers: SpareBuffers,
 }
 
-/// The objects of one partition, or a cluster's snapshots.
+/// The objects of one partition, or a cluster's snapshots or restore points.
 #[derive(Clone)]
 pub struct Folder {
     pub(crate) archive: Archive,
@@ -151,6 +152,29 @@ impl Archive {
         Ok(())
     }
 
+    /// The homes in a cluster's folder.
+    pub async fn homes(&self, cluster: &ClusterId) -> Result<Vec<Home>> {
+        let listed = self.bucket.list(&cluster.0).await?;
+        Ok(Vec::from_iter(
+            listed.iter().filter_map(|(name, _)| Home::parse(name)),
+        ))
+    }
+
+    /// Writes a home, and then deletes the broker's earlier ones.
+    pub async fn replace_homes(
+        &self,
+        cluster: &ClusterId,
+        listed: &[Home],
+        new: Home,
+    ) -> Result<()> {
+        (self.bucket.put(&format!("{cluster}/{new}"), "\n".into())).await?;
+        let earlier = listed.iter().filter(|home| home.broker == new.broker);
+        match Vec::from_iter(earlier.map(Home::to_string)) {
+            names if names.is_empty() => Ok(()),
+            names => self.bucket.delete(&cluster.0, names).await,
+        }
+    }
+
     /// Deletes a marker that the cluster hasn't accepted.
     pub async fn delete_marker(&self, cluster: &ClusterId, marker: u64) -> Result<()> {
         self.bucket
@@ -166,6 +190,11 @@ impl Archive {
     /// The folder of a cluster's snapshots.
     pub fn snapshots(&self, cluster: &ClusterId) -> Folder {
         self.folder(format!("{cluster}/metadata"))
+    }
+
+    /// The folder of a cluster's restore points.
+    pub fn points(&self, cluster: &ClusterId) -> Folder {
+        self.folder(format!("{cluster}/points"))
     }
 
     /// Deletes all objects of a topic. Returns how many there were.
@@ -202,8 +231,8 @@ impl Folder {
         format!("{}/{name}", self.path)
     }
 
-    /// The size of each object.
-    pub async fn list(&self) -> Result<BTreeMap<ObjectName, u64>> {
+    /// All its objects.
+    pub async fn list(&self) -> Result<Listing> {
         Ok(self.sort_out(|_| false).await?.0)
     }
 
@@ -213,22 +242,31 @@ impl Folder {
         self.delete_garbage(garbage).await
     }
 
-    /// The size of each object that stays, and the garbage. What no broker has written is in neither.
+    /// The objects that stay, and the garbage. What no broker has written is in neither.
     pub async fn sort_out(
         &self,
         mut is_garbage: impl FnMut(ObjectName) -> bool,
-    ) -> Result<(BTreeMap<ObjectName, u64>, Garbage)> {
-        let (mut manifests, mut others, mut kept) = (Vec::new(), Vec::new(), BTreeMap::new());
+    ) -> Result<(Listing, Garbage)> {
+        let (mut manifests, mut others) = (Vec::new(), Vec::new());
+        let (mut sizes, mut noted) = (BTreeMap::new(), BTreeSet::new());
         for (file, size) in self.archive.bucket.list(&self.path).await? {
-            let unfinished = file.split_once('#').map(|it| it.0);
-            match ObjectName::parse(unfinished.unwrap_or(&file)).map(|it| (it, is_garbage(it))) {
+            let unfinished = file.split_once('#').map(|(name, _)| name);
+            let note = unfinished.unwrap_or(&file).strip_suffix(NOTE_ENDING);
+            let name = ObjectName::parse(note.or(unfinished).unwrap_or(&file));
+            match name.map(|name| (name, is_garbage(name))) {
                 Some((name, true)) if name.kind == ObjectKind::Manifest => manifests.push(file),
                 Some((_, true)) => others.push(file),
-                Some((name, false)) if unfinished.is_none() => _ = kept.insert(name, size),
+                Some((name, false)) if note.is_some() => _ = noted.insert(name),
+                Some((name, false)) if unfinished.is_none() => _ = sizes.insert(name, size),
                 _ => {}
             }
         }
-        Ok((kept, Garbage { manifests, others }))
+        let listing = Listing {
+            folder: self.clone(),
+            sizes,
+            noted,
+        };
+        Ok((listing, Garbage { manifests, others }))
     }
 
     /// Manifests go first, so that each one in the bucket has its objects.
@@ -283,8 +321,8 @@ impl Folder {
         self.write_value(name, &stored, None).await
     }
 
-    /// Writes an encrypted snapshot of the metadata.
-    pub async fn write_snapshot(&self, name: ObjectName, backup: &Backup) -> Result<()> {
+    /// Writes a snapshot or a restore point, encrypted.
+    pub async fn write_backup(&self, name: ObjectName, backup: &Backup) -> Result<()> {
         let key = self
             .archive
             .key

@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use klamm_engine::metadata::{METADATA_VERSION, MetadataImage};
-use klamm_engine::tier::{Manifest, ObjectKind, ObjectName};
-use klamm_model::{ClusterId, PartitionId, Timestamp};
+use klamm_engine::tier::{Extents, ObjectName, PointId, RestorePoint};
+use klamm_model::{ClusterId, Offset, PartitionId, Timestamp};
 use serde::{Deserialize, Serialize};
 
-use crate::{Archive, BucketError, Reader, RemotePartition, Result};
+use crate::{Archive, BucketError, Folder, Listing, Reader, RemotePartition, Result};
 
-/// A cluster's metadata, by which its partitions are found.
-#[derive(Serialize, Deserialize)]
+/// A restore point, or a snapshot of the metadata by which the latest uploads are found.
+#[derive(Clone, Serialize, Deserialize)]
 pub struct Backup {
     /// The cluster's id.
     pub cluster: ClusterId,
@@ -19,39 +19,87 @@ pub struct Backup {
     pub image: Arc<MetadataImage>,
     /// What its topics inherit, also from the config files.
     pub topic_defaults: BTreeMap<String, String>,
+    /// `None` for a snapshot.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub point: Option<(PointId, Arc<Extents>)>,
 }
 
 impl Archive {
-    /// The clusters that have a snapshot of their metadata here.
+    /// The clusters that have a snapshot or a restore point here.
     pub async fn clusters(&self) -> Result<Vec<ClusterId>> {
         let mut clusters = Vec::new();
         for cluster in self.bucket.folders("").await?.into_iter().map(ClusterId) {
-            if !self.snapshots(&cluster).list().await?.is_empty() {
+            let has_snapshot = self.snapshots(&cluster).list().await?.names().count() > 0;
+            if has_snapshot || !self.point_ids(&cluster).await?.is_empty() {
                 clusters.push(cluster);
             }
         }
         Ok(clusters)
     }
 
+    /// A cluster's restore points, the oldest first.
+    pub async fn point_ids(&self, cluster: &ClusterId) -> Result<Vec<PointId>> {
+        let listing = self.points(cluster).list().await?;
+        Ok(listing.names().filter_map(PointId::of).collect())
+    }
+
+    /// Reads a restore point.
+    pub async fn point(&self, cluster: &ClusterId, id: PointId) -> Result<Backup> {
+        self.points(cluster).read_backup(cluster, id.name()).await
+    }
+
+    /// Reads the last restore point that isn't after this time.
+    pub async fn point_at(&self, cluster: &ClusterId, time: Timestamp) -> Result<Backup> {
+        let ids = self.point_ids(cluster).await?;
+        match ids.iter().rfind(|id| id.at <= time) {
+            Some(id) => self.point(cluster, *id).await,
+            None => Err(BucketError::Missing(format!(
+                "a restore point of cluster {cluster} at or before that time"
+            ))),
+        }
+    }
+
     /// Reads the latest snapshot of one of the [`Self::clusters`].
-    pub async fn backup(&self, cluster: ClusterId) -> Result<Backup> {
-        let folder = self.snapshots(&cluster);
-        let (name, _) = folder
-            .list()
-            .await?
-            .pop_last()
-            .ok_or_else(|| BucketError::Missing(folder.path.clone()))?;
-        let key = self.key.as_deref().ok_or_else(|| {
-            folder.damaged(
+    pub async fn snapshot(&self, cluster: &ClusterId) -> Result<Backup> {
+        let folder = self.snapshots(cluster);
+        let latest = folder.list().await?.names().next_back();
+        let name = latest.ok_or_else(|| BucketError::Missing(folder.path.clone()))?;
+        folder.read_backup(cluster, name).await
+    }
+
+    /// Reads the latest restore point. `None` if the cluster has never completed one.
+    ///
+    /// It never falls back to an earlier point, which would lose records unnoticed.
+    pub async fn latest_point(
+        &self,
+        cluster: &ClusterId,
+        snapshot: Option<&Backup>,
+    ) -> Result<Option<Backup>> {
+        let committed = snapshot.and_then(|snapshot| snapshot.image.remote().points?.latest);
+        match self.point_ids(cluster).await?.pop().max(committed) {
+            Some(id) => self.point(cluster, id).await.map(Some),
+            None => Ok(None),
+        }
+    }
+}
+
+impl Folder {
+    /// Reads a snapshot or a restore point of this cluster.
+    pub async fn read_backup(&self, cluster: &ClusterId, name: ObjectName) -> Result<Backup> {
+        let key = self.archive.key.as_deref().ok_or_else(|| {
+            self.damaged(
                 name,
                 "it is encrypted, and remote.backup_key_file isn't set",
             )
         })?;
-        let block = folder.read_block(name, None, Some(key)).await?;
-        let backup = Backup::decode(&block).map_err(|reason| folder.damaged(name, reason))?;
+        let block = self.read_block(name, None, Some(key)).await?;
+        let backup = Backup::decode(&block).map_err(|reason| self.damaged(name, reason))?;
         match backup.image.metadata_version() > METADATA_VERSION {
-            true => Err(folder.damaged(name, "it has the metadata version of a later release")),
-            false => Ok(Backup { cluster, ..backup }),
+            true => Err(self.damaged(name, "it has the metadata version of a later release")),
+            false => Ok(Backup {
+                cluster: cluster.clone(),
+                ..backup
+            }),
         }
     }
 }
@@ -62,90 +110,48 @@ impl Backup {
         klamm_wire::msgpack::read(&mut block).map_err(|error| error.to_string())
     }
 
-    /// A partition as of its latest manifest, all of whose objects exist. `None` if it never had one.
+    /// `None` for a snapshot.
+    pub fn point_id(&self) -> Option<PointId> {
+        self.point.as_ref().map(|(id, _)| *id)
+    }
+
+    /// `None` for a snapshot.
+    pub fn into_point(self) -> Option<RestorePoint> {
+        let (image, (id, extents)) = (self.image, self.point?);
+        Some(RestorePoint { id, image, extents })
+    }
+
+    /// A partition as of its manifest in the point, or else of its latest one. `None` if it never had one.
     ///
-    /// That manifest needn't have been committed, since only stable records are uploaded. It never falls back to an earlier
-    /// one, which would lose records unnoticed.
+    /// The latest manifest needn't have been committed, since only stable records are uploaded.
     pub async fn partition<'a>(
         &self,
         reader: &'a Reader,
         id: PartitionId,
+        listing: &Listing,
     ) -> Result<Option<RemotePartition<'a>>> {
-        let (folder, log) = (
-            reader.archive.partition(&self.cluster, id),
-            self.image.remote().log(id),
-        );
-        let listed = folder.list().await?;
-        let later = listed
-            .keys()
-            .filter(|it| it.kind == ObjectKind::Manifest && it.sequence > log.sequence);
-        let mut names: Vec<ObjectName> = later
-            .chain(log.manifest.iter().map(|it| &it.name))
-            .copied()
-            .collect();
-        let has_choice = names.iter().filter(|it| listed.contains_key(it)).count() > 1;
-        let latest = names.iter().map(|it| it.sequence).max();
-        names.retain(|it| Some(it.sequence) == latest);
+        let log = self.image.remote().log(id);
+        let mut names = match &self.point {
+            Some((_, extents)) => {
+                Vec::from_iter(extents.get(&id).and_then(|extent| extent.manifest))
+            }
+            None => {
+                let later = listing
+                    .manifests()
+                    .filter(|name| name.sequence > log.sequence);
+                let committed = log.manifest.as_ref().map(|manifest| manifest.name);
+                later.chain(committed).collect()
+            }
+        };
+        let latest = names.iter().map(|name| name.sequence).max();
+        names.retain(|name| Some(name.sequence) == latest);
         let mut attempts = Vec::new();
         for name in names {
-            attempts.push(reader.open(&self.cluster, id, name).await?);
+            attempts.push(reader.open_in(&self.cluster, id, log, name).await?);
         }
-        let Some(found) = attempts.into_iter().max_by_key(|it| {
-            (
-                it.name.epoch,
-                it.manifest.end,
-                it.check_listing(&listed).is_ok(),
-            )
-        }) else {
-            return Ok(None);
-        };
-        // A listing during an upload can have the manifest without the objects before it.
-        if found.check_listing(&listed).is_err() {
-            // A request that arrives very late can write a manifest whose objects were collected.
-            let explain = |error| match has_choice {
-                true => folder.damaged(
-                    found.name,
-                    format!("{error}; to restore from an earlier manifest, delete this one"),
-                ),
-                false => error,
-            };
-            found
-                .check_listing(&folder.list().await?)
-                .map_err(explain)?;
-        }
-        Ok(Some(found))
-    }
-
-    /// The manifest with which a new partition takes over the records of one of these. With `until`, it ends before the first
-    /// batch that has a later timestamp.
-    pub async fn restored(
-        &self,
-        id: PartitionId,
-        original: &RemotePartition<'_>,
-        until: Option<Timestamp>,
-    ) -> Result<Manifest> {
-        let mut manifest = Manifest::clone(&original.manifest);
-        manifest.move_start(self.image.remote().log(id).deleted_to);
-        let mut end = manifest.end;
-        if let Some(until) = until {
-            if let Some(later) = original
-                .find_time(Timestamp(until.0.saturating_add(1)), manifest.start..end)
-                .await?
-            {
-                let batches = original.peek(later.offset).await?.parse()?;
-                end = batches
-                    .first()
-                    .map_or(later.offset, |it| it.header().base_offset);
-            }
-        }
-        let mut manifest = manifest.restored(self.cluster.clone(), id.topic_id, end);
-        if let Some(last) = manifest
-            .objects
-            .last_mut()
-            .filter(|_| end < original.manifest.end)
-        {
-            last.max_timestamp = original.max_timestamp(last.offsets.clone()).await?;
-        }
-        Ok(manifest)
+        Ok(attempts.into_iter().max_by_key(|attempt| {
+            let is_intact = attempt.check_listing(Offset::ZERO, listing).is_ok();
+            (attempt.name.epoch, attempt.manifest.end, is_intact)
+        }))
     }
 }

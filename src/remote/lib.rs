@@ -4,7 +4,9 @@
 //! ```text
 //! <cluster id>/<number>.marker                 by which the brokers recognise the bucket
 //! <cluster id>/<name>.claim                    by which they notice a copy of their cluster
+//! <cluster id>/<name>.home                     by which they notice that they are that copy
 //! <cluster id>/metadata/<name>.metadata        encrypted snapshots of the metadata
+//! <cluster id>/points/<name>.point             the same with the partitions' offsets and manifests: restore points
 //! <cluster id>/<topic id>/<partition>/<name>   data objects, manifests and their pages
 //! ```
 //!
@@ -14,7 +16,10 @@ mod archive;
 mod backup;
 mod block;
 mod cache;
+mod damage;
 mod data_object;
+mod lending;
+mod listing;
 mod reader;
 mod search;
 mod spare_buffers;
@@ -23,8 +28,12 @@ mod tests;
 
 pub use archive::{Archive, Folder, Garbage, new_name};
 pub use backup::Backup;
+pub use damage::Depth;
 pub use data_object::{CHUNK_BYTES, OBJECT_BYTES, ObjectBuilder};
 pub use klamm_bucket::{BucketError, Result};
+pub use klamm_engine::tier::ObjectName;
+pub use lending::{Gap, Offer, Wanted, Wish};
+pub use listing::Listing;
 pub use reader::{Excerpt, Reader, RemotePartition};
 
 /// The most that a batch may decompress to.

@@ -1,13 +1,13 @@
 //! [`Reader`]: reads a partition's records from the bucket, through the caches.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::FutureExt;
-use klamm_engine::tier::{DataObject, Manifest, ObjectName};
+use futures_util::future::try_join_all;
+use klamm_engine::tier::{DataObject, Manifest, ObjectName, RemoteLog};
 use klamm_model::{ClusterId, Offset, PartitionId};
 use klamm_record::{Batch, BatchHeader};
 use klamm_storage::log::AbortedTransactions;
@@ -33,6 +33,7 @@ pub struct Reader {
     chunks: Cache<Bytes>,
 }
 
+#[derive(Default)]
 pub(crate) struct LoadedIndex {
     chunks: Vec<Chunk>,
     aborted: AbortedTransactions,
@@ -46,6 +47,8 @@ pub struct RemotePartition<'a> {
     /// The manifest's name.
     pub name: ObjectName,
     pub(crate) folder: Folder,
+    /// `false` for the manifest of a loan.
+    pub(crate) is_stored: bool,
     reader: &'a Reader,
     partition: i32,
 }
@@ -93,12 +96,55 @@ impl Reader {
             .get(&(folder.path_of(name), 0), MANIFEST_BYTES, load)
             .await?;
         Ok(RemotePartition {
+            is_stored: true,
+            ..self.assume(folder, id.partition, name, manifest)
+        })
+    }
+
+    /// The same for a name that may be that of the pointer's loan.
+    pub async fn open_in(
+        &self,
+        cluster: &ClusterId,
+        id: PartitionId,
+        log: &RemoteLog,
+        name: ObjectName,
+    ) -> Result<RemotePartition<'_>> {
+        let Some(loan) = log.loan_for(name) else {
+            return self.open(cluster, id, name).await;
+        };
+        let load = || {
+            let (loan, topic_id) = (loan.clone(), loan.topic);
+            let original = (self.archive).partition(&loan.cluster, PartitionId { topic_id, ..id });
+            async move {
+                let reads = loan
+                    .manifests
+                    .iter()
+                    .map(|name| original.read_manifest(*name));
+                Ok(Arc::new(loan.manifest(try_join_all(reads).await?)))
+            }
+        };
+        let folder = self.archive.partition(cluster, id);
+        let key = (folder.path_of(name), 0);
+        let manifest = self.manifests.get(&key, MANIFEST_BYTES, load).await?;
+        Ok(self.assume(folder, id.partition, name, manifest))
+    }
+
+    /// The partition as of a manifest that no object has.
+    pub(crate) fn assume(
+        &self,
+        folder: Folder,
+        partition: i32,
+        name: ObjectName,
+        manifest: Arc<Manifest>,
+    ) -> RemotePartition<'_> {
+        RemotePartition {
             manifest,
             name,
             folder,
+            is_stored: false,
             reader: self,
-            partition: id.partition,
-        })
+            partition,
+        }
     }
 
     /// Caches a manifest that was just written.
@@ -155,50 +201,11 @@ impl RemotePartition<'_> {
         Ok(excerpt)
     }
 
-    /// Fails for the first object that a listing of the folder lacks, or has with another size.
-    pub fn check_listing(&self, listed: &BTreeMap<ObjectName, u64>) -> Result<()> {
-        self.check_listing_from(Offset::ZERO, listed)
-    }
-
-    /// The same, but leaves out the data objects that end before this offset.
-    pub fn check_listing_from(
-        &self,
-        offset: Offset,
-        listed: &BTreeMap<ObjectName, u64>,
-    ) -> Result<()> {
-        let missing = |name| BucketError::Missing(self.folder.path_of(name));
-        if let Some(object) = self.damaged_from(offset, listed).next() {
-            let size = listed
-                .get(&object.name)
-                .ok_or_else(|| missing(object.name))?;
-            let reason = format!("it has {size} bytes instead of {}", object.bytes);
-            return Err(self.folder.damaged(object.name, reason));
-        }
-        let mut lists = self
-            .manifest
-            .pages
-            .iter()
-            .map(|page| page.name)
-            .chain([self.name]);
-        lists
-            .find(|name| !listed.contains_key(name))
-            .map_or(Ok(()), |name| Err(missing(name)))
-    }
-
-    /// The partition's own data objects from this offset on that a listing lacks, or has with another size.
-    pub fn damaged_from<'a>(
-        &'a self,
-        offset: Offset,
-        listed: &'a BTreeMap<ObjectName, u64>,
-    ) -> impl Iterator<Item = &'a DataObject> {
-        self.manifest.objects_from(offset).iter().filter(|object| {
-            self.manifest.origin_of(object).is_none()
-                && listed.get(&object.name) != Some(&object.bytes)
-        })
-    }
-
     /// Copies a restored object from its origin to the partition's own folder.
     pub async fn copy(&self, object: &DataObject) -> Result<()> {
+        if object.is_gap() {
+            return Ok(());
+        }
         let [from, to] = [&self.folder_of(object), &self.folder].map(|it| it.path_of(object.name));
         self.reader.archive.bucket.copy(&from, &to).await
     }
@@ -214,18 +221,48 @@ impl RemotePartition<'_> {
             .objects_from(offset)
             .first()
             .ok_or_else(|| lacks(self.name))?;
+        if object.is_gap() {
+            return Ok((Excerpt::of_gap(offset..object.offsets.end), 0));
+        }
         let index = self.index(object).await?;
         let chunk = index
             .chunks_in(offset..offset + 1)
             .first()
             .ok_or_else(|| lacks(object.name))?;
+        let batches = self.chunk(object, chunk).await?;
+        let mut end = chunk.offsets.end.min(object.offsets.end);
+        if end < chunk.offsets.end.min(self.manifest.end) {
+            // The next object may take over in the middle of a batch.
+            let mut ends = BatchHeader::each_in(&batches).map(|(header, _)| header.next_offset());
+            end = ends.find(|next| *next >= end).unwrap_or(end);
+        }
         let excerpt = Excerpt {
-            offsets: offset..chunk.offsets.end.min(object.offsets.end),
-            batches: self.chunk(object, chunk).await?,
-            aborted: index.aborted.clone(),
+            offsets: offset..end,
+            batches,
+            aborted: self.with_unfinished(&index.aborted, &chunk.offsets),
             path: self.folder_of(object).path_of(object.name),
         };
         Ok((excerpt, chunk.bytes.start))
+    }
+
+    /// Adds the transactions that a restore has cut off.
+    fn with_unfinished(
+        &self,
+        aborted: &AbortedTransactions,
+        offsets: &Range<Offset>,
+    ) -> AbortedTransactions {
+        let mut unfinished = self.manifest.unfinished.clone();
+        unfinished.retain(|&(_, first, cut)| first < offsets.end && cut > offsets.start);
+        if unfinished.is_empty() {
+            return aborted.clone();
+        }
+        for transaction in aborted.overlapping(offsets.start, offsets.end) {
+            let (producer, first) = (transaction.producer_id, transaction.first_offset);
+            // It may have been aborted after the cut.
+            unfinished.retain(|other| (other.0, other.1) != (producer, first));
+            unfinished.push((producer, first, transaction.marker_offset));
+        }
+        AbortedTransactions::of(unfinished)
     }
 
     fn finish_chunk_before(&self, offset: Offset) -> Option<()> {
@@ -266,6 +303,9 @@ impl RemotePartition<'_> {
     }
 
     pub(crate) async fn index(&self, object: &DataObject) -> Result<Arc<LoadedIndex>> {
+        if object.is_gap() {
+            return Ok(Arc::default());
+        }
         let (
             folder,
             DataObject {
@@ -315,7 +355,7 @@ impl RemotePartition<'_> {
             .await
     }
 
-    fn folder_of(&self, object: &DataObject) -> Folder {
+    pub(crate) fn folder_of(&self, object: &DataObject) -> Folder {
         match self.manifest.origin_of(object) {
             Some(origin) => self.reader.archive.partition(
                 &origin.cluster,
@@ -330,6 +370,16 @@ impl RemotePartition<'_> {
 }
 
 impl Excerpt {
+    fn of_gap(offsets: Range<Offset>) -> Excerpt {
+        let batches = Batch::gap(offsets.start, offsets.end);
+        Excerpt {
+            batches: batches.flat_map(|batch| batch.bytes().to_vec()).collect(),
+            offsets,
+            aborted: AbortedTransactions::default(),
+            path: String::new(),
+        }
+    }
+
     /// The batches that have any of its offsets, with checked checksums.
     pub fn parse(&self) -> Result<Vec<Batch>> {
         let mut batches =

@@ -1,36 +1,76 @@
 //! Mistakes of operators that must not cost the records in the bucket.
 
 use std::fs;
-use std::path::PathBuf;
 
+use klamm_harness::Node;
 use klamm_harness::batches::batch;
 use klamm_harness::damage::Backup;
 
-use crate::brokers::{Brokers, SCRUBS};
+use crate::brokers::{Brokers, ONE_POINT, SCRUBS};
 use crate::bucket::{Bucket, name_of};
 use crate::poll;
 use crate::topic::*;
 
 const NO_COLLECTION: (&str, &str) = ("KLAMM__REMOTE__GARBAGE_DELAY_MS", "600000");
 
-/// Replaces the only node's data with a copy of a data directory.
-fn start_from(copy: &Backup, brokers: &mut Brokers) {
-    let (node, dir) = (brokers.node(1), copy.restore_elsewhere());
+/// Replaces a node's data with a copy of a data directory's files.
+fn start_from_files(copy: &Backup, node: &mut Node) {
+    let dir = copy.restore_elsewhere();
     node.kill();
     node.wipe();
     fs::rename(dir.path(), node.data_dir()).unwrap();
     node.restart();
 }
 
-fn claims_in(bucket: &Bucket) -> Vec<PathBuf> {
-    let mut files = bucket.files();
-    files.retain(|it| name_of(it).ends_with(".claim"));
-    files
+/// Starts the only node as if from a snapshot of a whole volume, which it can't tell from its own.
+fn start_from(copy: &Backup, brokers: &mut Brokers, bucket: &Bucket) {
+    brokers.node(1).kill();
+    delete_all(bucket, ".home");
+    start_from_files(copy, brokers.node(1));
+}
+
+/// What an operator does to confirm that the cluster has only moved.
+fn delete_all(bucket: &Bucket, ending: &str) {
+    (bucket.files_ending(ending).iter()).for_each(|file| fs::remove_file(file).unwrap());
 }
 
 fn stop_and_copy(brokers: &mut Brokers) -> Backup {
     brokers.node(1).stop();
     Backup::of(brokers.node(1).data_dir())
+}
+
+#[test]
+fn a_copy_of_the_files_deletes_nothing_however_recent_it_is() {
+    let bucket = Bucket::new();
+    let [mut original, mut clone] = [(); 2].map(|()| bucket.start(1, &[SCRUBS]));
+    let topic = original.create_tiered("events", "");
+    topic.write_cold(0..20);
+    start_from_files(&stop_and_copy(&mut original), clone.node(1));
+    let objects = bucket.files();
+    clone.run("topic alter events -c retention.ms=1 --default local.retention.ms");
+    clone.await_problem("the data directory is a copy");
+    clone.await_retention(1);
+    assert_eq!(bucket.files(), objects);
+
+    original.node(1).restart();
+    topic.write_cold(20..30);
+    topic.assert_has(0..30);
+}
+
+#[test]
+fn a_node_that_has_moved_to_another_disk_needs_another_node_or_the_operator_to_vouch() {
+    let bucket = Bucket::new();
+    let mut brokers = bucket.start(1, &[]);
+    let topic = brokers.create_tiered("events", "--replicas 1");
+    start_from_files(&stop_and_copy(&mut brokers), brokers.node(1));
+    brokers.await_problem(name_of(&bucket.files_ending(".home")[0]));
+    delete_all(&bucket, ".home");
+    topic.write_cold(0..10);
+
+    brokers.join();
+    poll(|| bucket.files_ending(".home"), |homes| homes.len() == 2);
+    start_from_files(&stop_and_copy(&mut brokers), brokers.node(1));
+    topic.write_cold(10..20);
 }
 
 #[test]
@@ -46,7 +86,7 @@ fn a_copy_of_the_cluster_leaves_the_bucket_to_the_original() {
     topic.write_cold(10..20);
     let objects = bucket.objects(&topic, ".data");
 
-    start_from(&copy, &mut clone);
+    start_from(&copy, &mut clone, &bucket);
     let cloned = Topic::of(&clone, "events");
     cloned.write(10..15, old);
     clone.await_problem("a copy or a later state of this cluster");
@@ -63,7 +103,9 @@ fn a_copy_that_started_in_time_writes_no_manifest_after_the_original_has() {
     let bucket = Bucket::new();
     let [mut original, mut clone] = [(); 2].map(|()| bucket.start(1, &[NO_COLLECTION]));
     let topic = original.create_tiered("events", "");
-    start_from(&stop_and_copy(&mut original), &mut clone);
+    start_from(&stop_and_copy(&mut original), &mut clone, &bucket);
+    poll(|| bucket.files_ending(".home"), |homes| homes.len() == 1);
+    delete_all(&bucket, ".home");
     original.node(1).restart();
     topic.write_cold(0..10);
     let manifests = bucket.objects(&topic, ".manifest");
@@ -87,9 +129,7 @@ fn records_are_found_again_if_the_metadata_have_lost_their_first_commit() {
     metadata.restore();
     fs::remove_file(brokers.node(1).data_dir().join("metadata-mark")).unwrap();
     // As if the metadata still had the claim.
-    claims_in(&bucket)
-        .iter()
-        .for_each(|it| fs::remove_file(it).unwrap());
+    delete_all(&bucket, ".claim");
     brokers.node(1).restart();
     topic.write_cold(10..20);
     topic.assert_has(0..20);
@@ -98,7 +138,7 @@ fn records_are_found_again_if_the_metadata_have_lost_their_first_commit() {
 #[test]
 fn after_a_return_to_older_disks_the_new_history_is_kept_and_backed_up() {
     let bucket = Bucket::new();
-    let mut brokers = bucket.start_with_backups(1, &[]);
+    let mut brokers = bucket.start_with_backups(1, &[ONE_POINT]);
     let topics = [
         brokers.create_tiered("events", ""),
         brokers.create("orders", ""),
@@ -118,11 +158,11 @@ fn after_a_return_to_older_disks_the_new_history_is_kept_and_backed_up() {
         |it| it.len() == 1,
     );
 
-    start_from(&copy, &mut brokers);
+    start_from(&copy, &mut brokers, &bucket);
     topics.iter().for_each(|it| it.write(10..20, old));
-    let claims = claims_in(&bucket);
+    let claims = bucket.files_ending(".claim");
     brokers.await_problem(name_of(&claims[0]));
-    claims.iter().for_each(|it| fs::remove_file(it).unwrap());
+    delete_all(&bucket, ".claim");
     topics[0].write_cold(20..30);
     topics[1].write_objects(20..30);
     topics.iter().for_each(|it| it.assert_has(0..30));
@@ -157,15 +197,16 @@ fn an_upload_into_an_empty_mount_point_does_not_count() {
 #[test]
 fn a_start_without_the_key_keeps_the_backup() {
     let bucket = Bucket::new();
-    let mut with_key = bucket.start_with_backups(1, &[]);
+    let mut with_key = bucket.start_with_backups(1, &[ONE_POINT]);
     with_key.create("orders", "").write_recent(0..10);
     with_key.run("backup now");
     let mut without_key = bucket.start(1, &[SCRUBS]);
-    start_from(&stop_and_copy(&mut with_key), &mut without_key);
-    // Another topic shows that garbage has been collected.
+    start_from(&stop_and_copy(&mut with_key), &mut without_key, &bucket);
+    // Another topic shows that the folders have been swept.
     let witness = without_key.create_tiered("witness", "");
-    witness.write_cold(0..20);
-    poll(|| bucket.objects(&witness, ".manifest"), |it| it.len() == 1);
+    witness.write_cold(0..10);
+    fs::remove_file(&bucket.objects(&witness, ".data")[0]).unwrap();
+    without_key.await_problem("is missing from the bucket");
     without_key.kill_all();
 
     let restored = bucket.start_with_backups(1, &[]);

@@ -17,6 +17,8 @@ use crate::topic::{START, Topic, old};
 use crate::{Output, PROBLEMS, poll};
 
 pub const UPLOAD_INTERVAL: &str = "KLAMM__REMOTE__UPLOAD_INTERVAL_MS";
+pub const HOURLY: (&str, &str) = (UPLOAD_INTERVAL, "3600000");
+pub const ONE_POINT: (&str, &str) = ("KLAMM__REMOTE__KEEP_POINTS_MS", "0");
 pub const SCRUBS: (&str, &str) = ("KLAMM__REMOTE__SCRUB_INTERVAL_MS", "200");
 pub const SLEEPS: (&str, &str) = ("KLAMM__LOG__SLEEP_AFTER_MS", "200");
 pub const DISK_PERCENT_MAX: &str = "KLAMM__REMOTE__BACKLOG_DISK_PERCENT_MAX";
@@ -38,17 +40,27 @@ const COMMON: [(&str, &str); 10] = [
 
 pub struct Brokers(Cluster);
 
+/// A restore point, as the command line names it.
+pub struct Point {
+    pub cluster: String,
+    pub time: String,
+}
+
 impl Brokers {
     /// Returns when all nodes have reached the bucket.
     pub fn start(nodes: usize, settings: &[(&str, &str)]) -> Brokers {
+        let brokers = Brokers::start_without_waiting(nodes, settings);
+        poll(|| brokers.refusal_of_tiering(), Option::is_none);
+        brokers
+    }
+
+    pub fn start_without_waiting(nodes: usize, settings: &[(&str, &str)]) -> Brokers {
         let settings = [&COMMON, settings].concat();
         let cluster = match nodes {
             1 => Cluster::start_single(&settings),
             _ => Cluster::start_with(nodes, |_, _, address| address.into(), &settings),
         };
-        let brokers = Brokers(cluster.when_active());
-        poll(|| brokers.refusal_of_tiering(), Option::is_none);
-        brokers
+        Brokers(cluster.when_active())
     }
 
     /// Why no tiered topic could be created now.
@@ -77,6 +89,22 @@ impl Brokers {
         let output = self.try_run(line);
         output.expect(0, "");
         output.text
+    }
+
+    /// Runs `klamm backup now`.
+    #[track_caller]
+    pub fn back_up(&self) -> Point {
+        let text = self.run("backup now");
+        let time = text.lines().next().unwrap().rsplit(' ').next().unwrap();
+        let list = self.run("backup list");
+        let line = list
+            .lines()
+            .find(|line| line.starts_with(time))
+            .expect(&list);
+        Point {
+            cluster: line.rsplit(' ').next().unwrap().into(),
+            time: time.into(),
+        }
     }
 
     /// The options are those of `klamm topic create`.
@@ -135,8 +163,13 @@ impl Brokers {
 
     /// Returns when retention has run on this node.
     pub fn await_retention(&self, node: i32) {
+        self.await_retention_with(&format!("--replicas {node}"));
+    }
+
+    /// The options are those of the topic that shows it.
+    pub fn await_retention_with(&self, options: &str) {
         self.run(&format!(
-            "topic create witness --replicas {node} -c retention.ms=1d"
+            "topic create witness -c retention.ms=1d {options}"
         ));
         let witness = Topic::of(self, "witness");
         for end in [1, 2] {

@@ -63,6 +63,13 @@ impl Bucket {
         files_below(Path::new(&self.url))
     }
 
+    /// The oldest of a folder come first.
+    pub fn files_ending(&self, ending: &str) -> Vec<PathBuf> {
+        let mut files = self.files();
+        files.retain(|file| name_of(file).ends_with(ending));
+        files
+    }
+
     /// A topic's objects whose names have this ending, the oldest first.
     pub fn objects(&self, topic: &Topic, ending: &str) -> Vec<PathBuf> {
         let (mut files, id) = (self.files(), topic.id.to_string());

@@ -18,7 +18,7 @@ use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::{ClientConfig, Message};
 use serde_json::{Value, json};
 
-use crate::brokers::{Brokers, UPLOAD_INTERVAL};
+use crate::brokers::{Brokers, HOURLY};
 use crate::bucket::{Bucket, KEY_FILE, name_of};
 use crate::poll;
 use crate::topic::*;
@@ -96,7 +96,7 @@ fn records_and_groups_are_restored(nodes_before: usize, nodes_after: usize) {
 
     let mut restored = bucket.start_with_backups(nodes_after, &[]);
     let warns = restored
-        .run("cluster restore")
+        .run("cluster restore --latest")
         .contains("orders has fewer replicas");
     assert_eq!(warns, nodes_after < nodes_before);
     restored
@@ -176,7 +176,7 @@ fn deleted_keys_stay_deleted_even_if_the_backup_has_missed_their_tombstones() {
         };
         poll(roll_and_read, |it| !it.contains("deleted"));
     });
-    topics.iter().for_each(Topic::await_uploaded);
+    original.run("backup now");
     let before = ["kept", "missed"].map(|it| read(&original, it));
     assert_eq!(before.each_ref().map(|it| it.lines().count()), [5, 2]);
     original.kill_all();
@@ -190,7 +190,7 @@ fn deleted_keys_stay_deleted_even_if_the_backup_has_missed_their_tombstones() {
 fn settings_and_secrets_are_restored_only_with_the_key() {
     const LISTS: [&str; 4] = ["user list", "acl list", "role list", "quota list"];
     let settings = [
-        (UPLOAD_INTERVAL, "3600000"),
+        HOURLY,
         ("KLAMM__LISTENERS__KAFKA__AUTHENTICATION", "scram"),
         ("KLAMM__SECURITY__AUTHORIZATION", "acls"),
         ("KLAMM__SECURITY__SUPER_USERS", "User:ANONYMOUS"),
@@ -352,7 +352,8 @@ fn repeating_a_restore_does_not_pretend_to_keep_expired_records() {
     original.kill_all();
 
     let restored = bucket.start_with_backups(1, &[]);
-    let first = restored.run("cluster restore");
+    (restored.try_run("cluster restore")).expect(1, "add --keep-expired or --drop-expired");
+    let first = restored.run("cluster restore --drop-expired");
     restored
         .try_run("cluster restore --keep-expired")
         .expect(1, "orders was restored without");

@@ -3,7 +3,7 @@
 use klamm::model::{ErrorCode, Timestamp};
 use klamm_harness::Setup;
 
-use crate::brokers::Brokers;
+use crate::brokers::{Brokers, ONE_POINT};
 use crate::bucket::Bucket;
 use crate::poll;
 use crate::topic::*;
@@ -133,7 +133,7 @@ fn with_copying_disabled_the_bucket_stays_readable_and_gets_nothing_new() {
 fn turning_tiering_off_deletes_the_remote_records_for_good() {
     for start in [Bucket::start, Bucket::start_with_backups] {
         let bucket = Bucket::new();
-        let brokers = start(&bucket, 1, &[]);
+        let brokers = start(&bucket, 1, &[ONE_POINT]);
         let topic = brokers.create_tiered("events", "");
         topic.write_cold(0..10);
         let object = bucket.objects(&topic, ".data").remove(0);

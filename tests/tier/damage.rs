@@ -3,7 +3,7 @@
 use klamm::model::{BrokerId, ErrorCode, Timestamp};
 use klamm_harness::damage::{Backup, Damage};
 
-use crate::brokers::SCRUBS;
+use crate::brokers::{ONE_POINT, SCRUBS};
 use crate::bucket::{Bucket, name_of};
 use crate::topic::*;
 use crate::{PROBLEMS, poll};
@@ -11,7 +11,7 @@ use crate::{PROBLEMS, poll};
 #[test]
 fn reads_fail_until_the_object_is_repaired() {
     let bucket = Bucket::new();
-    let mut brokers = bucket.start_with_backups(1, &[]);
+    let mut brokers = bucket.start_with_backups(1, &[ONE_POINT]);
     let cases = [
         ("missing", ".data", Damage::MissingFile),
         ("flipped", ".data", Damage::FlippedBit),
@@ -71,7 +71,7 @@ fn reads_fail_until_the_object_is_repaired() {
 #[test]
 fn the_scrub_reports_a_lost_object_and_replaces_it_if_it_was_a_backup() {
     let bucket = Bucket::new();
-    let brokers = bucket.start_with_backups(1, &[SCRUBS]);
+    let brokers = bucket.start_with_backups(1, &[SCRUBS, ONE_POINT]);
     let (tiered, plain) = (
         brokers.create_tiered("events", ""),
         brokers.create("orders", ""),
@@ -99,7 +99,7 @@ fn the_scrub_reports_a_lost_object_and_replaces_it_if_it_was_a_backup() {
 #[test]
 fn a_tier_gets_its_lost_objects_back_from_the_leaders_log() {
     let bucket = Bucket::new();
-    let mut brokers = bucket.start_with_backups(1, &[SCRUBS]);
+    let mut brokers = bucket.start_with_backups(1, &[SCRUBS, ONE_POINT]);
     let cases = [
         ("missing", ".data", Damage::MissingFile),
         ("truncated", ".data", Damage::LostTail),

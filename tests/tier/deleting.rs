@@ -4,7 +4,7 @@ use std::fs;
 
 use klamm::model::{ErrorCode, Timestamp};
 
-use crate::brokers::{SCRUBS, SLEEPS};
+use crate::brokers::{ONE_POINT, SCRUBS, SLEEPS};
 use crate::bucket::Bucket;
 use crate::poll;
 use crate::topic::*;
@@ -111,7 +111,8 @@ fn abandoned_objects_are_deleted_but_not_unknown_ones_or_those_of_a_later_commit
 #[test]
 fn topics_that_are_deleted_during_an_outage_leave_nothing() {
     let bucket = Bucket::new();
-    let mut brokers = bucket.start_with_backups(1, &[("KLAMM__REMOTE__DELETE_DELAY_MS", "0")]);
+    let mut brokers =
+        bucket.start_with_backups(1, &[("KLAMM__REMOTE__DELETE_DELAY_MS", "0"), ONE_POINT]);
     let deleted = [
         brokers.create_tiered("events", ""),
         brokers.create("orders", ""),
@@ -153,7 +154,8 @@ fn a_timestamp_in_the_future_delays_retention_but_not_local_retention() {
 #[test]
 fn a_value_that_compaction_must_remove_leaves_the_backup_too() {
     let bucket = Bucket::new();
-    let brokers = bucket.start_with_backups(1, &[("KLAMM__LOG__CLEANER_BACKOFF_MS", "100")]);
+    let brokers =
+        bucket.start_with_backups(1, &[("KLAMM__LOG__CLEANER_BACKOFF_MS", "100"), ONE_POINT]);
     let topic = brokers.create(
         "people",
         "-c cleanup.policy=compact -c max.compaction.lag.ms=100 -c segment.ms=1",

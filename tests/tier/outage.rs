@@ -19,15 +19,18 @@ fn writes_local_reads_and_starts_continue_and_nothing_is_deleted() {
     let mut brokers = bucket.start_with_backups(1, &[]);
     let topic = brokers.create_tiered("events", "");
     topic.write_cold(0..10);
+    brokers.run("backup now");
     bucket.while_down(|| {
         topic.write(10..20, old);
         brokers.node(1).kill_and_restart();
         topic.write_recent(20..30);
-        brokers.await_problem("would lose up to 20 records");
+        brokers.await_problem("would lose what was written since the latest restore point");
         brokers
             .try_run("backup now --stall-timeout 1ms")
             .expect(1, "20 offsets to upload");
-        brokers.await_retention(1);
+        // A topic that is backed up would wait for the store.
+        brokers
+            .await_retention_with("-c remote.storage.enable=true -c remote.log.copy.disable=true");
         assert_eq!(
             [START, LOCAL_START, FIRST_PENDING].map(|it| topic.offset(it)),
             [0, 10, 10]
@@ -55,6 +58,7 @@ fn a_backlog_leaves_the_last_tenth_of_a_small_disk_to_other_topics() {
     let mut brokers = bucket.start(1, &[(DISK_PERCENT_MAX, "90")]);
     brokers.node(1).stop();
     let disk = SmallDisk::in_place_of(brokers.node(1).data_dir(), DISK_BYTES);
+    fs::remove_file(&bucket.files_ending(".home")[0]).unwrap();
     brokers.node(1).restart();
     let (tiered, plain) = (
         brokers.create_tiered("events", ""),

@@ -296,3 +296,38 @@ fn records_stay_on_the_disk_while_the_store_answers_ranges_wrongly() {
     topic.assert_has(0..10);
     brokers.await_no_problem();
 }
+
+#[test]
+#[ignore = "installs MinIO"]
+fn a_cluster_with_read_only_credentials_is_restored() {
+    let (cloud, key) = (Cloud::start(), Bucket::new());
+    let settings = cloud.settings(&[STATIC[0], KEY_ID, SECRET, (KEY_FILE, &key.key_file)]);
+    let mut original = Brokers::start(1, &settings);
+    original.create_tiered("events", "").write_cold(0..20);
+    original.create("orders", "").write_recent(0..20);
+    original.run("backup now");
+    original.kill_all();
+
+    // The store answers with 403, since the path no longer fits the signature.
+    let read_only = proxy::start(&cloud.endpoint, |direction, bytes| {
+        let starts = [
+            &b"PUT /archive/s"[..],
+            b"POST /archive/s",
+            b"DELETE /archive/s",
+        ];
+        let start = starts.into_iter().find(|start| bytes.starts_with(start));
+        if let Some(start) = start.filter(|_| direction == Direction::Request) {
+            bytes[start.len() - 1] = b'x';
+        }
+        ControlFlow::Continue(())
+    });
+    let endpoint = ("KLAMM__REMOTE__ENDPOINT", &*read_only);
+    let restored = Brokers::start_without_waiting(3, &[&settings[..], &[endpoint]].concat());
+    restored.await_problem("with read-only credentials");
+    restored.run("cluster restore");
+    for name in ["events", "orders"] {
+        let topic = Topic::of(&restored, name);
+        topic.write_recent(20..30);
+        topic.assert_has(0..30);
+    }
+}

@@ -292,7 +292,8 @@ impl LogKeeper {
         }
         let map_bytes = self.workers.cleaner.map_bytes();
         let now = self.retention_clock.time(Now::read());
-        match self.log.plan_compaction(now, map_bytes) {
+        let limit = self.tiering.compaction_limit(&self.log);
+        match self.log.plan_compaction_below(limit, now, map_bytes) {
             Ok(None) => {}
             Ok(Some(mut compaction)) => {
                 compaction.keep_deletions_from(replicated_to);
@@ -447,7 +448,7 @@ impl LogKeeper {
         }
     }
 
-    fn start_sync<A: LogActor>(&mut self, context: &mut Context<A>) {
+    pub fn start_sync<A: LogActor>(&mut self, context: &mut Context<A>) {
         if self.sync == Sync::InFlight {
             return;
         }

@@ -21,6 +21,7 @@
 //! | `traffic` | counts what clients write and read |
 
 mod closing;
+mod demands;
 mod directory;
 mod follower;
 mod gate;

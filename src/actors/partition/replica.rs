@@ -3,13 +3,14 @@
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 
+use super::demands::Demands;
 use super::read_watch::ReadWatch;
 use super::traffic::{Appended, NodeTraffic, Traffic, TrafficCounts};
 use crate::exit_guard::ExitGuard;
 use crate::log_limiter::LogLimiter;
 use crate::status::{ActorStatus, Gauges, gauge};
 use klamm_engine::supervision::Asleep;
-use klamm_engine::tier::LocalLog;
+use klamm_engine::tier::{LocalLog, LogEnd};
 use klamm_model::{BrokerId, LeaderEpoch, LogSummary, Offset, PartitionId, TopicId, lock};
 use klamm_storage::log::{Log, LogError};
 
@@ -44,6 +45,7 @@ impl CorruptionReporter {
 /// A replica's offsets, as of its last change.
 #[derive(Default)]
 pub struct PartitionGauges {
+    pub(crate) demands: Demands,
     leader: AtomicI32,
     epoch: AtomicI64,
     log_start: AtomicI64,
@@ -208,7 +210,23 @@ impl PartitionGauges {
             } else {
                 0
             },
+            wanted_end: self.demands.wanted_end(),
+            is_reserved: self.demands.compaction_limit().is_some(),
         }
+    }
+
+    /// `None` unless all records are stable, in which case no transaction is open.
+    pub(crate) fn stable_log_end(&self) -> Option<LogEnd> {
+        let offset = self.log_end();
+        let stable_end = Offset(self.last_stable.load(Relaxed)).min(self.synced());
+        (stable_end >= offset).then_some(LogEnd {
+            offset,
+            open_transactions: Vec::new(),
+        })
+    }
+
+    pub(crate) fn epoch(&self) -> LeaderEpoch {
+        LeaderEpoch(self.epoch.load(Relaxed) as i32)
     }
 
     pub(super) fn set_expired_to(&self, offset: Offset) {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::leader::Metadata;
+use super::replica::{PartitionGauges, ReplicaContext};
 use klamm_engine::metadata::{TierConfig, TopicConfig};
 use klamm_engine::tier::RemoteLog;
 use klamm_model::{Offset, PartitionId, Timestamp};
@@ -11,15 +12,25 @@ use klamm_storage::log::{Log, LogError, RemovalJob};
 pub struct Tiering {
     id: PartitionId,
     metadata: Arc<dyn Metadata>,
+    gauges: Arc<PartitionGauges>,
+    /// Whether the node makes backups.
+    backs_up: bool,
     /// The topic's configs.
     pub config: Arc<TopicConfig>,
 }
 
 impl Tiering {
-    pub fn new(id: PartitionId, metadata: Arc<dyn Metadata>, config: Arc<TopicConfig>) -> Tiering {
+    pub fn new(
+        replica: &ReplicaContext,
+        metadata: Arc<dyn Metadata>,
+        config: Arc<TopicConfig>,
+        backs_up: bool,
+    ) -> Tiering {
         Tiering {
-            id,
+            id: replica.id,
             metadata,
+            gauges: replica.gauges.clone(),
+            backs_up,
             config,
         }
     }
@@ -46,12 +57,27 @@ impl Tiering {
         }
     }
 
-    /// Deletes old segments: those of a tiered log only if the metadata show that they are uploaded or deleted.
+    /// Whether retention waits for the upload of what it would delete, so that the backup has it.
+    pub fn awaits_backup(&self) -> bool {
+        self.backs_up
+            && self.config.tier.is_none_or(|tier| tier.is_copied)
+            && !self.gauges.demands.is_disk_full()
+    }
+
+    /// A restore point may still need the records that later ones would supersede.
+    pub fn compaction_limit(&self, log: &Log) -> Offset {
+        (self.gauges.demands.compaction_limit()).unwrap_or(log.end_offset())
+    }
+
+    /// Deletes old segments: those of a tiered or backed up log only if the metadata show that they are uploaded or deleted.
     pub fn apply_retention(&self, log: &mut Log, now: Timestamp) -> Result<RemovalJob, LogError> {
         match self.config.tier {
             Some(TierConfig {
                 local_retention, ..
             }) => log.apply_local_retention(local_retention, self.remote().released_end(), now),
+            None if self.awaits_backup() => {
+                log.apply_retention_below(self.remote().saved_end(), now)
+            }
             None => log.apply_retention(now),
         }
     }

@@ -76,6 +76,7 @@ pub use raft_transport::RaftLinks;
 pub use session::{PushError, Received, Session, SessionLimits};
 pub use state::{Down, LinkState};
 pub use tls::LinkTls;
+pub(crate) use typed::decode_with_enums;
 pub use visitor::{Visit, visit};
 
 // For programs written against 0.2.0.

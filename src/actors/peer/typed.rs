@@ -57,6 +57,11 @@ impl Handlers {
     }
 }
 
+/// A decoder for bodies that have enums with fields, which a link's usual decoder refuses.
+pub fn decode_with_enums<T: DeserializeOwned>(body: &Bytes) -> Result<T, String> {
+    klamm_wire::msgpack::read(&mut &body[..]).map_err(|error| error.to_string())
+}
+
 type Decode<R> = fn(&Bytes) -> Result<R, String>;
 
 struct Typed<H, R>(H, Decode<R>);

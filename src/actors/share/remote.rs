@@ -1,15 +1,13 @@
-//! The calls of share groups between nodes, on the data links. Their bodies have enums with fields, which a link's usual decoder
-//! refuses.
+//! The calls of share groups between nodes, on the data links.
 
 use std::future::Future;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::{Shares, WRITE_TIMEOUT};
-use crate::peer::Handlers;
+use crate::peer::{Handlers, decode_with_enums};
 use klamm_model::{BrokerId, ErrorCode};
 use klamm_protocol::peer::{Kind, encode_body};
 
@@ -51,7 +49,7 @@ impl Shares {
         let answer = peer.call_over_data_link(kind, body, WRITE_TIMEOUT).await;
         answer
             .map_err(|it| it.to_string())
-            .and_then(|it| decode(&it))
+            .and_then(|it| decode_with_enums(&it))
             .map_err(|reason| {
                 log::debug!("the call for {kind} to broker {node} has failed: {reason}");
                 ErrorCode::NetworkException
@@ -68,13 +66,9 @@ impl Shares {
         F: Future<Output: Serialize> + Send + 'static,
     {
         let shares = self.clone();
-        handlers.answer_with(kind, decode::<R>, move |request| {
+        handlers.answer_with(kind, decode_with_enums::<R>, move |request| {
             let answer = answer(shares.clone(), request);
             async move { Ok(answer.await) }
         });
     }
-}
-
-fn decode<T: DeserializeOwned>(body: &Bytes) -> Result<T, String> {
-    klamm_wire::msgpack::read(&mut &body[..]).map_err(|error| error.to_string())
 }

@@ -254,9 +254,10 @@ impl Supervisor {
         let keeper = LogKeeper::new(
             log,
             Tiering::new(
-                id,
+                &replica,
                 Arc::new(resources.controller.clone()),
                 assignment.config.clone(),
+                resources.settings.backs_up,
             ),
             resources.settings.keep,
             self.retention_clock,

@@ -36,6 +36,8 @@ pub struct PartitionSettings {
     pub replica_selector: ReplicaSelector,
     /// How long an idle producer's last batches are remembered.
     pub producer_expiration_ms: i64,
+    /// Whether retention waits for the backup.
+    pub backs_up: bool,
     /// Which logs bypass the page cache.
     pub direct_io: DirectIo,
     /// Where those keep their latest records.

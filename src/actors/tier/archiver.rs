@@ -13,17 +13,26 @@ use actix::prelude::*;
 use futures_util::future::LocalBoxFuture;
 use tokio::sync::oneshot;
 
+use super::cut::Progress;
+use super::errands::Answered;
 use super::job::Job;
 use super::status::Activity;
 use super::{Result, Tiers};
 use crate::partition::PartitionHandle;
 use crate::status::State;
 use klamm_engine::metadata::MetadataImage;
-use klamm_engine::tier::{Archiving, Chore, Failure, Outcome, Policy, Task, View, Work};
-use klamm_model::{Now, PartitionId, Timestamp, Uptime};
+use klamm_engine::supervision::Role;
+use klamm_engine::tier::{
+    Archiving, Chore, Cut, Failure, LogEnd, Obstacle, Outcome, Policy, Task, View, Work,
+    is_backed_up,
+};
+use klamm_model::{ErrorCode, Now, PartitionId, Refusal, Timestamp, Uptime, lock};
 
 /// With very many partitions, the pause between scans is this many times as long as a scan.
 const PAUSE_FACTOR: u32 = 100;
+
+/// How many extents one answer has.
+const EXTENTS_PER_PAGE: usize = 5_000;
 
 type Running = LocalBoxFuture<'static, Result<Outcome>>;
 
@@ -41,6 +50,37 @@ pub struct Archiver {
 #[derive(Message)]
 #[rtype(result = "()")]
 pub struct StartBackup;
+
+/// A chore is due before the next scan.
+#[derive(Message)]
+#[rtype(result = "()")]
+pub struct Add(pub Chore);
+
+/// Replaces the objects of a led partition that still have removed records.
+#[derive(Message)]
+#[rtype(result = "Result<(), Refusal>")]
+pub struct Erase(pub PartitionId);
+
+/// Reserves the logs that this node leads, for the cut with this number.
+#[derive(Message)]
+#[rtype(result = "Answered<()>")]
+pub struct BeginCut(pub u64);
+
+/// The ends of some of those logs.
+#[derive(Message)]
+#[rtype(result = "()")]
+pub struct Noted {
+    pub number: u64,
+    pub ends: Vec<(PartitionId, LogEnd)>,
+}
+
+/// As in [`Step::Collect`](super::cut::Step::Collect).
+#[derive(Message)]
+#[rtype(result = "Answered<Progress>")]
+pub struct CollectCut {
+    pub number: u64,
+    pub skip: usize,
+}
 
 /// A snapshot of this image is committed.
 #[derive(Message)]
@@ -104,10 +144,17 @@ impl Archiver {
         });
         for (name, topic) in tiers.node.partitions.current().topics() {
             let policy = self.core.policy(&view, name.as_str(), topic.config.clone());
+            for replica in topic.partitions.values() {
+                let demands = &replica.gauges().demands;
+                demands.set_disk_full(is_disk_full);
+                if !(self.core.cut.as_ref()).is_some_and(|cut| cut.needs(replica.id())) {
+                    demands.release();
+                }
+            }
             for replica in tiers.led(&view.image, topic) {
                 let (id, task) = (replica.id(), self.task(&view.image, &policy, replica));
                 let has_backlog = matches!(task, Some(Task::Upload | Task::Reconcile));
-                let is_full = is_disk_full && has_backlog && tiers.board.keeps_from_uploading(id);
+                let is_full = is_disk_full && has_backlog && tiers.board.failing_for(id).is_some();
                 replica.gauges().set_backlog_full(is_full);
                 if task.is_some() {
                     self.core.add(Chore::Transfer(id));
@@ -132,6 +179,10 @@ impl Archiver {
         }
         self.begin_claim(context);
         (self.tiers.board.chores).store(self.core.chore_count(), Relaxed);
+        *lock(&self.tiers.board.latest_point) = (
+            self.core.point_request(),
+            self.core.latest_point(&view.image),
+        );
         let deadline = self.core.deadline();
         if deadline < self.alarm {
             self.alarm = deadline;
@@ -171,12 +222,19 @@ impl Archiver {
                 Work::Nothing | Work::Transfer(_) => return Ok(Outcome::Idle),
                 Work::Register => tiers.register(&own_marker).await?,
                 Work::Withdraw => tiers.withdraw().await?,
-                Work::Sweep(sweep) => tiers.scrub(sweep).await?,
+                Work::Sweep(sweep) => _ = tiers.scrub(sweep).await?,
                 Work::Snapshot => tiers.take_snapshot().await?,
                 Work::WarnOfExpiry => log::warn!(
                     "no node has remote.backup_key_file any more, so the backup will be deleted after \
                      remote.delete_delay_ms"
                 ),
+                Work::TakePoint { previous } => {
+                    return Box::pin(tiers.take_point(previous))
+                        .await
+                        .map(Outcome::Taken);
+                }
+                Work::ListPoints => return tiers.list_points().await.map(Outcome::Listed),
+                Work::ExpirePoints(oldest) => tiers.expire_points(oldest).await?,
                 Work::ExpireBackup => tiers.delete_snapshots().await?,
                 Work::Purge(topic) => return Ok(Outcome::Purged(topic, tiers.purge(topic).await?)),
                 Work::Commit(command) => {
@@ -190,32 +248,58 @@ impl Archiver {
 
     /// `None` if another node leads the partition by now, or nothing is left to do.
     fn transfer(&mut self, id: PartitionId, view: &View) -> Option<Running> {
-        let (tiers, image) = (self.tiers.clone(), view.image.clone());
-        let directory = Arc::clone(&tiers.node.partitions.current());
-        let (partition, name) = (
-            image.partition(id)?,
-            image.topic(id.topic_id)?.name.as_str(),
-        );
-        let (epoch, is_leader) = (
-            partition.leader_epoch,
-            partition.leader == tiers.node.controller.node,
-        );
+        let (replica, policy) = self.led(id, view)?;
+        let task = self.task(&view.image, &policy, &replica)?;
+        self.start_job(replica, policy, view, async move |job| job.run(task).await)
+    }
+
+    /// `None` unless this node leads the partition.
+    fn led(&mut self, id: PartitionId, view: &View) -> Option<(PartitionHandle, Policy)> {
+        let (image, directory) = (&view.image, self.tiers.node.partitions.current());
+        let is_leader = image.partition(id)?.leader == self.tiers.node.controller.node;
         let replica = directory.by_id(&id).filter(|_| is_leader)?.clone();
-        let policy = self
-            .core
-            .policy(view, name, directory.topic_of(&image, name)?.config.clone());
-        let task = self.task(&image, &policy, &replica)?;
+        let name = image.topic(id.topic_id)?.name.as_str();
+        let config = directory.topic_of(image, name)?.config.clone();
+        Some((replica, self.core.policy(view, name, config)))
+    }
+
+    fn start_job<T>(
+        &self,
+        replica: PartitionHandle,
+        policy: Policy,
+        view: &View,
+        run: impl AsyncFnOnce(Job<'_>) -> Result<T> + 'static,
+    ) -> Option<LocalBoxFuture<'static, Result<T>>> {
+        let (tiers, image) = (self.tiers.clone(), view.image.clone());
+        let epoch = image.partition(replica.id())?.leader_epoch;
         Some(Box::pin(async move {
             let job = Job {
                 tiers: &tiers,
                 reader: tiers.reader()?,
                 replica: &replica,
                 epoch,
-                remote: image.remote().log(id),
+                remote: image.remote().log(replica.id()),
                 policy: &policy,
             };
-            job.run(task).await
+            run(job).await
         }))
+    }
+
+    /// Takes a partition's manifest for the cut, or else has it uploaded.
+    fn settle(&mut self, cut: &mut Cut, id: PartitionId, view: &View) -> Result<(), Obstacle> {
+        let (replica, policy) = self.led(id, view).ok_or(Obstacle::Deposed)?;
+        let gauges = replica.gauges();
+        let local = gauges.local_log(view.image.remote().log(id).end());
+        let settled = cut.settle(id, &view.image, &policy, &local);
+        match (settled, cut.end_of(id)) {
+            (Ok(()), _) => gauges.demands.release(),
+            (Err(Obstacle::Uploading), Some(end)) => {
+                gauges.demands.want_uploaded(end);
+                self.core.add(Chore::Transfer(id));
+            }
+            _ => {}
+        }
+        settled
     }
 
     fn task(
@@ -252,9 +336,101 @@ impl Drop for Archiver {
 impl Handler<StartBackup> for Archiver {
     type Result = ();
 
-    fn handle(&mut self, _: StartBackup, _: &mut Context<Self>) {
-        self.tiers.archiver.status().message_handled();
+    fn handle(&mut self, _: StartBackup, context: &mut Context<Self>) {
         self.core.request_backup(Timestamp::now());
+        self.proceed(context);
+    }
+}
+
+impl Handler<Add> for Archiver {
+    type Result = ();
+
+    fn handle(&mut self, Add(chore): Add, context: &mut Context<Self>) {
+        self.tiers.archiver.status().message_handled();
+        self.core.add(chore);
+        self.proceed(context);
+    }
+}
+
+impl Handler<Erase> for Archiver {
+    type Result = ResponseFuture<Result<(), Refusal>>;
+
+    fn handle(&mut self, Erase(id): Erase, _: &mut Context<Self>) -> Self::Result {
+        let view = self.view();
+        let job = self.led(id, &view).and_then(|(replica, policy)| {
+            self.start_job(replica, policy, &view, async |job| job.erase().await)
+        });
+        let refusal = Refusal::new(ErrorCode::NotLeaderOrFollower, "its leader has changed");
+        Box::pin(async { Ok(job.ok_or(refusal)?.await?) })
+    }
+}
+
+impl Handler<BeginCut> for Archiver {
+    type Result = Answered<()>;
+
+    fn handle(&mut self, BeginCut(number): BeginCut, _: &mut Context<Self>) -> Self::Result {
+        let (image, directory) = (self.tiers.image(), self.tiers.node.partitions.current());
+        let (node, mut cut) = (
+            self.tiers.node.controller.node,
+            Cut::new(number, Uptime::now()),
+        );
+        for topic in image
+            .topics()
+            .filter(|topic| is_backed_up(topic.name.as_str()))
+        {
+            let partitions = topic.partitions.numbered();
+            for (index, partition) in partitions.filter(|(_, partition)| partition.leader == node) {
+                let (id, epoch) = (topic.partition_id(index), partition.leader_epoch);
+                let replica = directory.by_id(&id).filter(|replica| {
+                    replica.role() == Some(Role::Leader) && replica.gauges().epoch() == epoch
+                });
+                let replica =
+                    replica.ok_or_else(|| format!("{}-{index} is offline", topic.name))?;
+                let remote = image.remote().log(id);
+                let local = replica.gauges().local_log(remote.end());
+                if local.end < remote.end() {
+                    return Err(format!("{}-{index} {}", topic.name, Obstacle::Restoring));
+                }
+                replica.gauges().demands.reserve(local.stable_end);
+                cut.add(id, epoch, remote.log_start(local.start));
+            }
+        }
+        self.core.cut = Some(cut);
+        Ok(())
+    }
+}
+
+impl Handler<Noted> for Archiver {
+    type Result = ();
+
+    fn handle(&mut self, Noted { number, ends }: Noted, _: &mut Context<Self>) {
+        self.tiers.archiver.status().message_handled();
+        if let Some(cut) = self.core.cut.as_mut().filter(|cut| cut.number == number) {
+            ends.into_iter().for_each(|(id, end)| cut.note(id, end));
+        }
+    }
+}
+
+impl Handler<CollectCut> for Archiver {
+    type Result = Answered<Progress>;
+
+    fn handle(&mut self, ask: CollectCut, context: &mut Context<Self>) -> Self::Result {
+        let cut = self.core.cut.take_if(|cut| cut.number == ask.number);
+        let (mut cut, view) = (cut.ok_or("it has given up its uploads")?, self.view());
+        let pending = cut.pending(view.now.uptime).into_iter();
+        let obstacles = Vec::from_iter(
+            pending.filter_map(|id| Some((self.settle(&mut cut, id, &view).err()?, id))),
+        );
+        let progress = match obstacles.iter().max() {
+            Some(&(obstacle, id)) => Progress::Pending(id, obstacle, obstacles.len()),
+            None => {
+                let page = cut.uploaded().iter().skip(ask.skip).take(EXTENTS_PER_PAGE);
+                Progress::Uploaded(page.map(|(id, extent)| (*id, extent.clone())).collect())
+            }
+        };
+        self.core.cut = Some(cut);
+        self.proceed(context);
+        Ok(progress)
     }
 }
 

@@ -38,7 +38,13 @@ impl Tiers {
         self.claim_bucket_after(None).await
     }
 
-    pub(super) async fn claim_bucket_after(&self, after: Option<u64>) -> Result<()> {
+    /// Of two clusters that claim the bucket at the same moment, at least one sees the other's claim afterwards.
+    pub(super) async fn claim_for_deletion(&self, after: Option<u64>) -> Result<()> {
+        self.claim_bucket_after(after).await?;
+        self.check_bucket().await.map(drop)
+    }
+
+    async fn claim_bucket_after(&self, after: Option<u64>) -> Result<()> {
         let (reply, claimed) = oneshot::channel();
         _ = self.archiver.command(AskClaim { after, reply }).await;
         claimed

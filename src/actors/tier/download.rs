@@ -165,7 +165,7 @@ fn with_values(
 }
 
 /// Copies of the committed records, with gaps for all other offsets of the excerpt.
-fn committed_copies(batches: Vec<Batch>, excerpt: &Excerpt) -> Result<Vec<Batch>, RecordError> {
+pub fn committed_copies(batches: Vec<Batch>, excerpt: &Excerpt) -> Result<Vec<Batch>, RecordError> {
     let (mut copies, mut next, end) = (Vec::new(), excerpt.offsets.start, excerpt.offsets.end);
     let aborted = excerpt.aborted.batches(next, end);
     let gap = |from, to| Batch::gap(from, to).map(|it| it.copy());

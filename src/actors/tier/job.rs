@@ -71,10 +71,8 @@ impl Job<'_> {
     /// The partition as of the committed manifest, if there is one.
     pub async fn committed(&self) -> Result<Option<RemotePartition<'_>>> {
         match &self.remote.manifest {
-            Some(it) => Ok(Some(
-                self.reader
-                    .open(&self.tiers.node.cluster, self.replica.id(), it.name)
-                    .await?,
+            Some(manifest) => Ok(Some(
+                self.tiers.open(self.replica.id(), manifest.name).await?,
             )),
             None => Ok(None),
         }

@@ -13,22 +13,32 @@
 //! | `upload`, `download` | move records between a log and the bucket |
 //! | `reconcile` | continues after the bucket and the metadata have differed |
 //! | `upkeep` | deletes garbage, notices missing objects, and backs up the metadata |
+//! | `points`, `cut` | the active controller's and each node's part in restore points |
+//! | `saving` | uploads records before they are deleted |
+//! | `inspection`, `erase` | check and erase objects for an operator |
+//! | `errands` | requests to the archivers of other nodes |
 //! | `restore` | creates topics from a backup |
 //! | `status` | what operators see |
 
 mod archiver;
 mod claims;
+mod cut;
 mod download;
+mod erase;
+mod errands;
+mod inspection;
 mod job;
+mod points;
 mod reconcile;
 mod registration;
 mod restore;
+mod saving;
 mod status;
 mod tiered_log;
 mod upkeep;
 mod upload;
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use actix::{Arbiter, ArbiterHandle};
@@ -37,29 +47,35 @@ use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
 use crate::controller::ControllerHandle;
+use crate::coordinator::Coordinators;
 use crate::handle::Handle;
 use crate::log_dir::LogDir;
 use crate::partition::{LocalTopic, PartitionHandle, Partitions};
+use crate::peer::Handlers;
 use crate::service::{OnFailure, Services};
 use crate::status::{ActorStatus, Kind};
+use crate::transactions::TransactionCore;
 use archiver::{Archiver, StartBackup};
 use klamm_config::Remote;
 use klamm_engine::metadata::change::Change;
 use klamm_engine::metadata::remote::RemoteCommand;
 use klamm_engine::metadata::{BrokerDefaults, MetadataImage};
-use klamm_engine::tier::{Failure, Settings};
-use klamm_model::{ClusterId, ErrorCode, Refusal};
+use klamm_engine::tier::{Failure, Home, ObjectName, Settings};
+use klamm_model::{ClusterId, ErrorCode, PartitionId, Refusal};
 use klamm_platform::platform;
-use klamm_remote::{Archive, BucketError, Reader};
+use klamm_remote::{Archive, BucketError, Reader, RemotePartition};
 use status::Board;
 use upload::UploadLimits;
 
+pub use inspection::{Inspected, Pass};
+pub use saving::SavedTopics;
 pub use tiered_log::{PendingDownload, TieredLog};
 
 const MAILBOX_CAPACITY: usize = 256;
 /// For uploads, and again for downloads. Each request takes a blocking thread, which ends when it is idle.
 const REQUESTS_MAX: usize = 64;
-/// How long a starting node waits for the store, so that its first clients can create tiered topics.
+/// How long a starting node waits for the store, so that its first clients can create tiered topics. An operator's request
+/// waits as long for the archiver.
 const START_WAIT: Duration = Duration::from_secs(1);
 
 /// What tiering needs of its node.
@@ -74,6 +90,8 @@ pub struct TierSetup {
     pub partitions: Partitions,
     /// For the free space.
     pub log_dir: LogDir,
+    /// Identifies its data directory.
+    pub home: Home,
     /// What topics inherit from its config file.
     pub defaults: BrokerDefaults,
     /// Takes a key and a value of `_klamm_connect`. Returns a replacement value for the restore, or `None` to keep the original.
@@ -89,6 +107,8 @@ pub struct Tiers {
     archiver: Handle<Archiver>,
     /// Cancelled when this node has registered for the first time.
     registered: CancellationToken,
+    /// They start later than the archiver.
+    coordinators: OnceLock<Coordinators<TransactionCore>>,
     limits: UploadLimits,
     board: Arc<Board>,
 }
@@ -103,6 +123,12 @@ enum TierError {
     /// The bucket isn't the cluster's, or not only.
     #[error("{0}")]
     Foreign(String),
+    /// The store answers, but doesn't let this node write.
+    #[error("{0}; with read-only credentials, the node can only restore")]
+    ReadOnly(BucketError),
+    /// A restore point has to wait, for this reason.
+    #[error("{0}")]
+    Delayed(String),
 }
 
 type Result<T, E = TierError> = std::result::Result<T, E>;
@@ -120,7 +146,8 @@ impl TierError {
         match self {
             TierError::Bucket(BucketError::Unavailable(_)) => Failure::Unavailable,
             TierError::Foreign(_) => Failure::Foreign,
-            TierError::Bucket(_) | TierError::Refused(_) => Failure::Own,
+            TierError::ReadOnly(_) => Failure::ReadOnly,
+            TierError::Bucket(_) | TierError::Refused(_) | TierError::Delayed(_) => Failure::Own,
         }
     }
 }
@@ -138,12 +165,17 @@ fn storage_error(reason: impl ToString) -> Refusal {
     Refusal::new(ErrorCode::KafkaStorageError, reason.to_string())
 }
 
+fn invalid(message: impl Into<String>) -> Refusal {
+    Refusal::new(ErrorCode::InvalidRequest, message.into())
+}
+
 impl Tiers {
     /// Starts the archiver. Without an archive, there is at most a registration to withdraw.
     pub async fn start(
         node: TierSetup,
         archive: Option<Archive>,
         services: &Services,
+        handlers: Option<&Handlers>,
     ) -> Arc<Tiers> {
         let reader = match archive {
             Some(archive) => Some(Reader::new(
@@ -162,10 +194,12 @@ impl Tiers {
                 .then(|| Arbiter::with_tokio_rt(runtime).handle()),
             archiver: Handle::new(status.clone(), MAILBOX_CAPACITY),
             registered: CancellationToken::new(),
+            coordinators: OnceLock::new(),
             node,
             reader,
             board,
         });
+        handlers.inspect(|handlers| tiers.serve(handlers));
         let own = tiers.clone();
         if let Some(thread) = &tiers.thread {
             let listed = services.registry().register(status);
@@ -182,6 +216,11 @@ impl Tiers {
         tiers
     }
 
+    /// Restore points hold back the commits of these coordinators.
+    pub fn connect(&self, coordinators: Coordinators<TransactionCore>) {
+        self.coordinators.get_or_init(|| coordinators);
+    }
+
     fn settings(&self) -> Settings {
         let config = &self.node.config;
         Settings {
@@ -193,20 +232,22 @@ impl Tiers {
             upload_interval_ms: config.upload_interval_ms as i64,
             garbage_delay_ms: config.garbage_delay_ms as i64,
             delete_delay_ms: config.delete_delay_ms as i64,
+            keep_points_ms: config.keep_points_ms as i64,
             scrub_interval_ms: config.scrub_interval_ms,
         }
     }
 
-    /// Uploads what is waiting for the interval, without waiting for that.
-    pub fn start_backup(&self) -> Result<(), Refusal> {
+    /// Uploads what is waiting for the interval, and takes a restore point. It waits for neither.
+    pub async fn start_backup(&self) -> Result<(), Refusal> {
         if !self.backs_up() {
-            return Err(Refusal::new(
-                ErrorCode::InvalidRequest,
+            return Err(invalid(
                 "backups are off: set remote.url and remote.backup_key_file",
             ));
         }
-        let started = self.archiver.post(StartBackup);
-        started.map_err(|_| storage_error("the archiver is busy or restarting"))
+        match tokio::time::timeout(START_WAIT, self.archiver.ask(StartBackup)).await {
+            Ok(Ok(())) => Ok(()),
+            _ => Err(storage_error("the archiver is busy or restarting")),
+        }
     }
 
     fn image(&self) -> Arc<MetadataImage> {
@@ -217,6 +258,13 @@ impl Tiers {
         self.reader
             .as_ref()
             .ok_or_else(|| storage_error("this broker has no bucket: set remote.url"))
+    }
+
+    /// Loads one of a partition's manifests.
+    async fn open(&self, id: PartitionId, manifest: ObjectName) -> Result<RemotePartition<'_>> {
+        let (image, reader) = (self.image(), self.reader()?);
+        let opened = reader.open_in(&self.node.cluster, id, image.remote().log(id), manifest);
+        Ok(opened.await?)
     }
 
     fn backs_up(&self) -> bool {

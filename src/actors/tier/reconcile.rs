@@ -3,20 +3,15 @@
 //! The leader's log counts, since clients may have written to it since. The new manifest gets a higher sequence number than any
 //! in the folder, so that a restore finds it, and the others become garbage.
 
-use std::collections::BTreeMap;
-
 use super::Result;
 use super::job::Job;
-use klamm_engine::tier::{Manifest, ObjectKind, ObjectName, Outcome, Purpose, RemoteLog};
+use klamm_engine::tier::{Manifest, Outcome, Purpose, RemoteLog};
 use klamm_model::Offset;
-use klamm_remote::RemotePartition;
+use klamm_remote::{Listing, RemotePartition};
 
 impl Job<'_> {
-    pub fn last_sequence(&self, listed: &BTreeMap<ObjectName, u64>) -> u64 {
-        let manifests = listed.keys().filter(|it| it.kind == ObjectKind::Manifest);
-        manifests
-            .map(|it| it.sequence)
-            .fold(self.remote.sequence, u64::max)
+    pub fn last_sequence(&self, listed: &Listing) -> u64 {
+        (listed.manifests().map(|name| name.sequence)).fold(self.remote.sequence, u64::max)
     }
 
     pub async fn reconcile(&self) -> Result<Outcome> {
@@ -37,13 +32,13 @@ impl Job<'_> {
         };
         let is_intact = committed
             .as_ref()
-            .is_some_and(|it| it.check_listing(&listed).is_ok());
+            .is_some_and(|it| it.check_listing(Offset::ZERO, &listed).is_ok());
         let has_gap = remote.end() < self.local().start;
         if self.policy.config.tier.is_some()
             && last_sequence > self.remote.sequence
             && (!is_intact || has_gap)
         {
-            match self.later_tier().await {
+            match self.later_tier(&listed).await {
                 Ok(Some(later)) => {
                     next.publish(later, Purpose::Tier).await?;
                     return Ok(Outcome::Unfinished);
@@ -79,11 +74,7 @@ impl Job<'_> {
     }
 
     /// Replaces a tier's damaged objects, as far as the log has their records.
-    async fn repair(
-        &self,
-        committed: &RemotePartition<'_>,
-        listed: &BTreeMap<ObjectName, u64>,
-    ) -> Result<Manifest> {
+    async fn repair(&self, committed: &RemotePartition<'_>, listed: &Listing) -> Result<Manifest> {
         let mut manifest = Manifest::clone(&committed.manifest);
         manifest.move_start(self.remote.deleted_to);
         // They may be lost too, and are written again with the manifest.
@@ -105,12 +96,16 @@ impl Job<'_> {
     }
 
     /// The tiered records of a manifest that the metadata lack, as far as the log doesn't have them.
-    async fn later_tier(&self) -> Result<Option<Manifest>> {
+    async fn later_tier(&self, listed: &Listing) -> Result<Option<Manifest>> {
         let backup = self.tiers.own_backup(self.tiers.image());
-        let latest = backup.partition(self.reader, self.replica.id()).await?;
+        let latest = backup
+            .partition(self.reader, self.replica.id(), listed)
+            .await?;
         let Some(latest) = latest.filter(|it| it.manifest.purpose == Purpose::Tier) else {
             return Ok(None);
         };
+        // A listing during an upload can have the manifest without the objects before it.
+        latest.check_listing(Offset::ZERO, &self.folder().list().await?)?;
         let (mut manifest, end) = (
             Manifest::clone(&latest.manifest),
             self.remote.tiered_end().max(self.local().start),

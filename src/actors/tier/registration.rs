@@ -2,14 +2,71 @@
 //! miss directories that aren't shared, and forbid moving a bucket.
 
 use std::cell::Cell;
+use std::time::Duration;
 
-use super::{Result, Tiers};
+use futures_util::future::{LocalBoxFuture, ready};
+use serde::{Deserialize, Serialize};
+
+use super::errands::{Answered, Errand};
+use super::{Result, TierError, Tiers, storage_error};
 use klamm_engine::metadata::VERSION_OF_TIERING;
 use klamm_engine::metadata::remote::RemoteCommand;
-use klamm_model::{ErrorCode, Refusal};
+use klamm_engine::tier::Standing;
+use klamm_model::{ErrorCode, Refusal, lock};
+use klamm_protocol::peer::Kind;
 use klamm_remote::BucketError;
 
+/// Asks what the homes in the bucket say about a node.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct AskStanding;
+
+impl Errand for AskStanding {
+    const KIND: Kind = Kind::ASK_STANDING;
+    const TIMEOUT: Duration = Duration::from_millis(500);
+    type Answer = Standing;
+
+    fn carry_out(self, tiers: &Tiers) -> LocalBoxFuture<'_, Answered<Standing>> {
+        Box::pin(ready(Ok(*lock(&tiers.board.standing))))
+    }
+}
+
 impl Tiers {
+    /// Fails while this node must not change the bucket, or can't.
+    pub(super) fn check_registered(&self) -> Answered<()> {
+        match self.board.registration_problem() {
+            Some(problem) => Err(problem),
+            None if self.registered.is_cancelled() => Ok(()),
+            None => Err("it hasn't reached the bucket yet".into()),
+        }
+    }
+
+    /// Leaves this node's home in the bucket, unless the cluster is a copy.
+    async fn settle_in(&self) -> Result<()> {
+        let (archive, cluster, home) =
+            (&self.reader()?.archive, &self.node.cluster, self.node.home);
+        let homes = archive.homes(cluster).await?;
+        let standing = home.standing(&homes);
+        *lock(&self.board.standing) = standing;
+        if standing == Standing::AtHome {
+            return Ok(());
+        }
+        let mut others = Vec::from_iter(homes.iter().map(|other| other.broker));
+        others.retain(|broker| *broker != home.broker);
+        let answers = self.ask_all(&others, AskStanding).await;
+        if !standing.is_original(&Vec::from_iter(answers.into_iter().flatten())) {
+            let paths = Vec::from_iter(homes.iter().map(|home| format!("{cluster}/{home}")));
+            return Err(storage_error(format!(
+                "the data directory is a copy or was moved, so the original cluster may still use the bucket; \
+                 if that is stopped for good, delete {}",
+                paths.join(" and ")
+            ))
+            .into());
+        }
+        archive.replace_homes(cluster, &homes, home).await?;
+        *lock(&self.board.standing) = Standing::AtHome;
+        Ok(())
+    }
+
     /// `written` is a marker of this node that the cluster may not have accepted.
     pub(super) async fn register(&self, written: &Cell<Option<u64>>) -> Result<()> {
         let (archive, broker) = (&self.reader()?.archive, self.node.controller.node);
@@ -37,6 +94,9 @@ impl Tiers {
                 archive.delete_marker(&self.node.cluster, unused).await?;
             }
             written.set(None);
+            if !self.registered.is_cancelled() {
+                self.settle_in().await?;
+            }
             self.registered.cancel();
             return Ok(());
         }
@@ -58,7 +118,12 @@ impl Tiers {
         if let Some(marker) = written.get() {
             return Ok(marker);
         }
-        let marker = archive.write_marker(cluster).await?;
+        let marker = match archive.write_marker(cluster).await {
+            Err(error) if archive.homes(cluster).await.is_ok() => {
+                return Err(TierError::ReadOnly(error));
+            }
+            written => written?,
+        };
         written.set(Some(marker));
         Ok(marker)
     }

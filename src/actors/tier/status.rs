@@ -1,24 +1,28 @@
 //! What operators see of tiering and backups.
 
 use std::collections::BTreeMap;
-use std::sync::Mutex;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwapOption;
 
+use super::points::POINT_PATIENCE;
 use super::{Result, TierError, Tiers};
 use crate::log_limiter::LogLimiter;
 use crate::partition::{LocalTopic, PartitionHandle};
 use crate::status::{Gauges, gauge};
 use klamm_engine::metadata::MetadataImage;
-use klamm_engine::tier::{Chore, Failure, is_backed_up};
-use klamm_model::{ErrorCode, PartitionId, Timestamp, lock};
+use klamm_engine::tier::{Chore, Failure, PointRequest, RestorePoint, Standing, is_backed_up};
+use klamm_model::{ErrorCode, Offset, PartitionId, Timestamp, lock};
+use klamm_protocol::describe_backup::{self, TopicInPoint};
 use klamm_protocol::describe_remote::{RemotePartition, Response};
 
 /// How long a failed read is shown.
 const READ_PROBLEM_AGE_MAX: Duration = Duration::from_secs(60);
+/// Longer than the pause between two reports of a node about its part in a restore point.
+const OBSTACLE_AGE_MAX: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Activity {
@@ -35,14 +39,30 @@ pub struct Board {
     pub saved: ArcSwapOption<MetadataImage>,
     /// How many chores are on the agenda.
     pub chores: AtomicUsize,
+    pub standing: Mutex<Standing>,
+    /// What has become of an operator's last request, and the latest restore point.
+    pub latest_point: Mutex<(PointRequest, Option<Arc<RestorePoint>>)>,
+    /// The restore point that this node is taking.
+    point: Mutex<Option<PendingPoint>>,
+}
+
+struct PendingPoint {
+    /// When the first attempt began.
+    since: Instant,
+    /// What it has last waited for, and when, unless that was only an upload.
+    obstacle: Option<(String, Instant)>,
+    progress: Option<String>,
 }
 
 struct Problem {
     text: String,
+    /// When the activity began to fail.
+    since: Instant,
     seen_at: Instant,
     logged: LogLimiter,
     /// A successful read says nothing about an object at another offset.
     outlasts_success: bool,
+    is_damage: bool,
 }
 
 impl Activity {
@@ -55,7 +75,19 @@ impl Activity {
             Activity::Chore(Scrub(id)) => ("the check of its objects failed", Some(id)),
             Activity::Chore(Snapshot) => ("the backup of the metadata failed", None),
             Activity::Chore(Purge) => ("purging a deleted topic failed", None),
+            Activity::Chore(Point) => ("writing a restore point failed", None),
+            Activity::Chore(Expiry) => ("the upkeep of the restore points failed", None),
             Activity::Read(id) => ("a client's read failed", Some(id)),
+        }
+    }
+
+    pub fn describe(self, error: &TierError) -> String {
+        let (failure, _) = self.failure();
+        match error {
+            TierError::Refused(refusal) if refusal.code == ErrorCode::KafkaStorageError => {
+                format!("{failure}: {}", refusal.message)
+            }
+            error => format!("{failure}: {error}"),
         }
     }
 }
@@ -78,11 +110,53 @@ impl Board {
         chores.collect()
     }
 
-    pub fn keeps_from_uploading(&self, id: PartitionId) -> bool {
+    /// For how long the partition's uploads have been failing, if they are.
+    pub fn failing_for(&self, id: PartitionId) -> Option<Duration> {
         let problems = lock(&self.problems);
-        [Chore::Register, Chore::Transfer(id)]
-            .into_iter()
-            .any(|chore| problems.contains_key(&Activity::Chore(chore)))
+        let chores = [Chore::Register, Chore::Transfer(id)].map(Activity::Chore);
+        let failures = chores.iter().filter_map(|chore| problems.get(chore));
+        failures.map(|problem| problem.since.elapsed()).max()
+    }
+
+    pub fn registration_problem(&self) -> Option<String> {
+        self.texts([Activity::Chore(Chore::Register)]).pop()
+    }
+
+    pub fn begin_point(&self) {
+        lock(&self.point).get_or_insert_with(|| PendingPoint {
+            since: Instant::now(),
+            obstacle: None,
+            progress: None,
+        });
+    }
+
+    /// Several nodes report in turn, and one that only uploads must not hide another's obstacle.
+    pub fn delay_point(&self, reason: String, is_progress: bool) {
+        if let Some(point) = &mut *lock(&self.point) {
+            if is_progress {
+                point
+                    .obstacle
+                    .take_if(|(_, seen_at)| seen_at.elapsed() > OBSTACLE_AGE_MAX);
+                point.progress = Some(reason);
+            } else {
+                point.obstacle = Some((reason, Instant::now()));
+            }
+        }
+    }
+
+    /// For how long the next point has been under way, and what it waits for.
+    fn point_delay(&self) -> Option<(Duration, String)> {
+        let point = lock(&self.point);
+        let PendingPoint {
+            since,
+            obstacle,
+            progress,
+        } = point.as_ref()?;
+        let reason = obstacle
+            .as_ref()
+            .map(|(reason, _)| reason)
+            .or(progress.as_ref());
+        Some((since.elapsed(), reason?.clone()))
     }
 
     fn drop_outdated(&self) {
@@ -104,9 +178,20 @@ impl Board {
 impl Tiers {
     /// Remembers and logs an error, or forgets the last one.
     pub(super) fn report<T>(&self, activity: Activity, outcome: &Result<T>) {
-        use ErrorCode::*;
-        let ((failure, partition), mut problems) = (activity.failure(), lock(&self.board.problems));
+        use ErrorCode::{
+            FencedLeaderEpoch, InvalidUpdateVersion, NotLeaderOrFollower, OffsetOutOfRange,
+            UnknownLeaderEpoch,
+        };
+        let ((_, partition), mut problems) = (activity.failure(), lock(&self.board.problems));
+        if activity == Activity::Chore(Chore::Point) && outcome.is_ok() {
+            *lock(&self.board.point) = None;
+        }
         let text = match outcome {
+            Err(TierError::Delayed(reason)) => {
+                log::debug!("the restore point is delayed: {reason}");
+                problems.remove(&activity);
+                return self.board.delay_point(reason.clone(), false);
+            }
             Ok(_)
                 if problems
                     .get(&activity)
@@ -128,15 +213,12 @@ impl Tiers {
             {
                 return;
             }
-            Err(TierError::Refused(it)) if it.code == KafkaStorageError => {
-                format!("{failure}: {}", it.message)
-            }
-            Err(error) => format!("{failure}: {error}"),
+            Err(error) => activity.describe(error),
         };
-        let mut logged = problems
-            .remove(&activity)
-            .map(|it| it.logged)
-            .unwrap_or_default();
+        let (since, mut logged) = match problems.remove(&activity) {
+            Some(earlier) => (earlier.since, earlier.logged),
+            None => (Instant::now(), LogLimiter::default()),
+        };
         if logged.allows() {
             let name = partition.and_then(|id| self.image().name_of(id));
             log::error!(
@@ -149,9 +231,11 @@ impl Tiers {
             .is_err_and(|error| error.failure() == Failure::Unavailable);
         let problem = Problem {
             text,
+            since,
             seen_at: Instant::now(),
             logged,
             outlasts_success: matches!(activity, Activity::Read(_)) && !is_outage,
+            is_damage: outcome.as_ref().is_err_and(TierError::is_damage),
         };
         problems.insert(activity, problem);
     }
@@ -174,9 +258,24 @@ impl Tiers {
                 );
             }
         }
-        let mut problems = self
+        let chores = [
+            Chore::Register,
+            Chore::Snapshot,
+            Chore::Point,
+            Chore::Expiry,
+            Chore::Purge,
+        ];
+        let mut problems = self.board.texts(chores.map(Activity::Chore));
+        if let Some((waited, reason)) = self
             .board
-            .texts([Chore::Register, Chore::Snapshot, Chore::Purge].map(Activity::Chore));
+            .point_delay()
+            .filter(|delay| delay.0 > POINT_PATIENCE)
+        {
+            let minutes = waited.as_secs() / 60;
+            problems.push(format!(
+                "the next restore point has waited for {minutes} min: {reason}"
+            ));
+        }
         let (key, remote) = (self.settings().key, image.remote());
         if let Some((other, _)) = remote
             .brokers
@@ -190,7 +289,7 @@ impl Tiers {
         if self.reader.is_some()
             && !self.backs_up()
             && !remote.has_backups()
-            && remote.snapshot.is_some()
+            && remote.keeps_backup()
         {
             problems.push(
                 "without remote.backup_key_file, the backup will be deleted after \
@@ -215,6 +314,57 @@ impl Tiers {
                     .is_some_and(|saved| image.is_saved_as(saved)),
             partitions,
         }
+    }
+
+    /// The restore points, which only the active controller knows, and the restores that damage has stopped on this node.
+    pub fn describe_backup(&self, lists_topics: bool) -> describe_backup::Response {
+        let (request, point) = lock(&self.board.latest_point).clone();
+        let (image, controller) = (self.image(), &self.node.controller);
+        let trusted = image.remote().points.and_then(|points| points.trusted());
+        let point = point.filter(|point| Some(point.id) == trusted);
+        let topics = point.iter().filter(|_| lists_topics).flat_map(|point| {
+            image.topics().map(|topic| TopicInPoint {
+                name: topic.name.to_string(),
+                ends: Vec::from_iter(topic.partition_ids().map(|id| {
+                    point.extents.get(&id).map_or(Offset::ZERO, |extent| {
+                        let open = extent.open_transactions.iter().map(|(_, first)| *first);
+                        open.fold(extent.offsets.end, Offset::min)
+                    })
+                })),
+            })
+        });
+        let stopped = lock(&self.board.problems);
+        let stopped = stopped
+            .iter()
+            .filter_map(|(activity, problem)| match activity {
+                Activity::Chore(Chore::Transfer(id)) if problem.is_damage => {
+                    image.remote().log(*id).manifest.as_ref()?.origins.first()?;
+                    Some(format!("{}: {}", image.name_of(*id)?, problem.text))
+                }
+                _ => None,
+            });
+        describe_backup::Response {
+            stopped_restores: stopped.collect(),
+            takes_points: self.backs_up() && image.takes_points(),
+            checks_objects: image.takes_points(),
+            is_controller: controller.active_broker() == controller.node,
+            point_time: trusted.map_or(Timestamp::NONE, |id| id.at),
+            has_settings: point
+                .as_ref()
+                .is_some_and(|point| point.has_settings_of(&image)),
+            is_requested: request != PointRequest::None,
+            is_served: request == PointRequest::Served,
+            delay: self.board.point_delay().map(|(_, reason)| reason),
+            topics: topics.collect(),
+            ..Default::default()
+        }
+    }
+
+    /// For how long this node has been trying to take the next restore point.
+    pub fn point_delay(&self) -> Duration {
+        self.board
+            .point_delay()
+            .map_or(Duration::ZERO, |(waited, _)| waited)
     }
 
     fn describe_partition(

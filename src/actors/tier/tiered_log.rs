@@ -222,9 +222,18 @@ impl<'a> TieredLog<'a> {
             .or(local))
     }
 
-    /// Like [`PartitionHandle::delete_records`]. A tiered log's start moves in the metadata first.
-    pub async fn delete_records(&self, mut before: Offset) -> Result<Deleted, Refusal> {
+    /// Like [`PartitionHandle::delete_records`]. The records are backed up first, and a tiered log's start moves in the
+    /// metadata before it does in the replica.
+    pub async fn delete_records(
+        &self,
+        before: Offset,
+        deadline: Instant,
+    ) -> Result<Deleted, Refusal> {
         let partition = self.replica.id();
+        let mut before = self
+            .tiers
+            .save_records(&self.replica, before, deadline)
+            .await?;
         if self.is_tiered() {
             self.replica.await_acknowledged().await;
             let ask = FindOffset {
@@ -273,11 +282,7 @@ impl<'a> TieredLog<'a> {
     }
 
     async fn open(&self, manifest: ObjectName) -> Result<RemotePartition<'a>> {
-        Ok(self
-            .tiers
-            .reader()?
-            .open(&self.tiers.node.cluster, self.replica.id(), manifest)
-            .await?)
+        self.tiers.open(self.replica.id(), manifest).await
     }
 
     /// Kafka's responses have no room for the object's name, so operators get it.

@@ -77,7 +77,7 @@ impl Job<'_> {
             .config
             .tier
             .and_then(|it| it.copy_lag)
-            .filter(|_| !policy.is_backup_due(remote) && !replaces_backup);
+            .filter(|_| !policy.is_backup_due(remote, &self.local()) && !replaces_backup);
         let survey = self
             .replica
             .survey(SurveyLog {
@@ -111,7 +111,7 @@ impl Job<'_> {
                 Packing::Behind => Outcome::Unfinished,
                 Packing::CaughtUp => Outcome::Finished,
             };
-            if outcome == Outcome::Finished && copy_lag.is_none() {
+            if matches!(outcome, Outcome::Finished) && copy_lag.is_none() {
                 manifest.complete_at = policy.now;
             }
             let has_origins = !manifest.origins.is_empty();

@@ -58,6 +58,7 @@ pub fn start_coordinators(
     let new_core = move || TransactionCore::new(settings);
     let settings = host.settings(Kind::TransactionCoordinator, TRANSACTIONS_TOPIC, new_core);
     transactions.start(settings, services);
+    tiers.connect(transactions.coordinators());
 
     let shares = Shares::new(ShareResources {
         node: resources.node,

@@ -43,6 +43,7 @@ pub fn partition_settings(config: &Config) -> PartitionSettings {
         replica_lag_max: REPLICA_LAG_MAX,
         replica_selector: config.cluster.replica_selector,
         producer_expiration_ms: PRODUCER_EXPIRATION_MS,
+        backs_up: config.remote.backup_key_file.is_some(),
         direct_io: direct_io(config),
         sendfile: config.log.sendfile,
         tail_cache: TailCache::new(tail_cache_bytes(config)),

@@ -47,6 +47,7 @@ use klamm_config::Config;
 use klamm_engine::metadata::BrokerDefaults;
 use klamm_engine::metadata::change::ChangeSettings;
 use klamm_engine::metadata::register_broker::PreviousRun;
+use klamm_engine::tier::Home;
 use klamm_model::{ClusterId, Incarnation, PartitionId, Uptime};
 use klamm_protocol::peer::Kind;
 use klamm_raft::Raft;
@@ -424,10 +425,16 @@ impl Member {
             controller: resources.controller.clone(),
             partitions: resources.partitions.clone(),
             log_dir: LogDir::new(resources.file_system.clone(), &self.config.node.data_dir),
+            home: Home {
+                broker: resources.node,
+                branch: resources.data_dir.branch_checksum(),
+                place: resources.data_dir.place(),
+            },
             defaults: resources.defaults.clone(),
             restored_connector: klamm_worker::restored_connector,
         };
-        Tiers::start(setup, archive, &self.front).await
+        let handlers = self.links.as_ref().map(|links| &links.handlers);
+        Tiers::start(setup, archive, &self.front, handlers).await
     }
 
     fn start_balancing(&self, balancing: Balancing) {

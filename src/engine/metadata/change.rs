@@ -45,7 +45,7 @@ use super::voters::{QuorumStatus, VoterKey, add_voter, remove_voter};
 use super::{
     BrokerDefaults, BrokerEpoch, BrokerState, MetadataCommand, MetadataImage, MetadataLimits,
     Refusal, VERSION_OF_ACCESS, VERSION_OF_QUEUES, VERSION_OF_QUOTAS, VERSION_OF_RECOVERY,
-    VERSION_OF_TIERING, VERSION_OF_VOTER_CHANGES,
+    VERSION_OF_RESTORE_POINTS, VERSION_OF_TIERING, VERSION_OF_VOTER_CHANGES,
 };
 use klamm_model::{
     Acl, AclFilter, BrokerId, DirectoryId, LeaderEpoch, PartitionId, RoleChange, TokenKey,
@@ -348,9 +348,9 @@ impl Change {
                 Some(VERSION_OF_QUEUES)
             }
             Change::DeposeLeader { .. } => Some(VERSION_OF_RECOVERY),
-            Change::Remote(_) | Change::RestoreTopic(_) | Change::RestoreSettings(_) => {
-                Some(VERSION_OF_TIERING)
-            }
+            Change::Remote(command) => Some(command.needs()),
+            Change::RestoreTopic(_) => Some(VERSION_OF_RESTORE_POINTS),
+            Change::RestoreSettings(_) => Some(VERSION_OF_TIERING),
             _ => None,
         }
     }
@@ -537,9 +537,7 @@ impl Change {
             } => depose_leader(image, *partition, *follower, *seen),
             Change::SetTokenKey { key, replace } => Ok(set_token_key(image, key, *replace)),
             Change::Remote(command) => command.decide(image, defaults),
-            Change::RestoreTopic(topic) => topic
-                .decide(image, settings)
-                .and_then(|it| check_new_topic(image, it, defaults)),
+            Change::RestoreTopic(topic) => topic.decide(image, settings),
             Change::RestoreSettings(commands) => Ok(commands.clone()),
             Change::RaiseVersion(version) => Ok(raise_to(image, *version)),
             Change::AddVoter(key) => add_voter(image, quorum, *key),

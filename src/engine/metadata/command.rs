@@ -34,6 +34,7 @@
 //! | 14 | logs are compared before a replica from outside the ISR is elected; the broker config `default.replication.factor` |
 //! | 15 | `Remote`; tiered topics |
 //! | 16 | the topic `__share_group_state`, and with it share groups; streams groups; the configs of both; `SetMetricsSubscription`; `max.decompressed.message.bytes` |
+//! | 17 | restore points; restored partitions have loans; the ends of deleted topics |
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -58,7 +59,7 @@ use klamm_model::{
 };
 
 /// The latest metadata version that this build supports.
-pub const METADATA_VERSION: u16 = 16;
+pub const METADATA_VERSION: u16 = 17;
 /// The first version in which brokers are fenced and partitions have epochs.
 pub(super) const VERSION_OF_FENCING: u16 = 2;
 const VERSION_OF_READMISSION: u16 = 3;
@@ -88,6 +89,8 @@ pub const VERSION_OF_RECOVERY: u16 = 14;
 pub const VERSION_OF_TIERING: u16 = 15;
 /// The first version with share groups and streams groups. Earlier builds would give their names to other groups.
 pub const VERSION_OF_QUEUES: u16 = 16;
+/// The first version with restore points. Earlier builds would delete their objects.
+pub const VERSION_OF_RESTORE_POINTS: u16 = 17;
 
 /// One change of the metadata, as decided by the controller.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -336,7 +339,7 @@ impl MetadataCommand {
             MetadataCommand::SetVoters { .. } | MetadataCommand::ReserveNodeId { .. } => {
                 VERSION_OF_VOTER_CHANGES
             }
-            MetadataCommand::Remote(_) => VERSION_OF_TIERING,
+            MetadataCommand::Remote(command) => command.needs(),
             MetadataCommand::SetMetadataVersion { version } => *version,
         }
     }

@@ -46,7 +46,8 @@ pub fn delete_topics(image: &MetadataImage, request: &[TopicRef]) -> Vec<Decided
     found.into_iter().map(decide).collect()
 }
 
-fn find<'a>(image: &'a MetadataImage, topic: &TopicRef) -> Result<&'a Arc<Topic>, Refusal> {
+/// The topic that a request means.
+pub fn find<'a>(image: &'a MetadataImage, topic: &TopicRef) -> Result<&'a Arc<Topic>, Refusal> {
     match topic {
         TopicRef::Name(name) => image.topic_by_name(name).ok_or_else(|| {
             Refusal::new(

@@ -294,6 +294,11 @@ impl MetadataImage {
         Some(TopicPartition { topic, partition })
     }
 
+    /// Of all topics.
+    pub fn partition_ids(&self) -> impl Iterator<Item = PartitionId> + '_ {
+        self.topics_by_id().flat_map(|topic| topic.partition_ids())
+    }
+
     /// All partitions that have a replica on the broker.
     pub fn partitions_on(
         &self,

@@ -86,8 +86,8 @@ pub use broker_defaults::BrokerDefaults;
 pub use broker_list::BrokerList;
 pub use command::{
     METADATA_VERSION, MetadataCommand, PartitionChange, VERSION_OF_ACCESS, VERSION_OF_CONNECT,
-    VERSION_OF_QUEUES, VERSION_OF_QUOTAS, VERSION_OF_RECOVERY, VERSION_OF_TIERING,
-    VERSION_OF_TRANSACTIONS, VERSION_OF_VOTER_CHANGES,
+    VERSION_OF_QUEUES, VERSION_OF_QUOTAS, VERSION_OF_RECOVERY, VERSION_OF_RESTORE_POINTS,
+    VERSION_OF_TIERING, VERSION_OF_TRANSACTIONS, VERSION_OF_VOTER_CHANGES,
 };
 pub use config_catalogue::{ConfigKey, TOPIC_CONFIG_KEYS};
 pub use config_entry::{ConfigEntry, ConfigOrigin, ConfigSynonym};

@@ -3,6 +3,7 @@
 //! The pointers are kept beside the topics, so that an upload raises no partition epoch, and counts as no change of its topic.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 
 use imbl::OrdMap;
@@ -11,8 +12,13 @@ use serde::{Deserialize, Serialize};
 use super::change::Decided;
 use super::sweep::Sweep;
 use super::tier_configs::is_tiered;
-use super::{BrokerDefaults, MetadataCommand, MetadataImage, Partition, Refusal, Topic};
-use crate::tier::{Claim, KeyId, ManifestSummary, ObjectName, Purpose, RemoteLog};
+use super::{
+    BrokerDefaults, MetadataCommand, MetadataImage, Partition, Refusal, Topic,
+    VERSION_OF_RESTORE_POINTS, VERSION_OF_TIERING,
+};
+use crate::tier::{
+    Claim, Horizon, KeyId, Loan, ManifestSummary, ObjectName, PointId, Purpose, RemoteLog,
+};
 use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, Offset, PartitionId, Timestamp, TopicId};
 
 /// How many of a broker's runs have their last claim remembered. Replay depends on it.
@@ -32,6 +38,27 @@ pub struct RemoteState {
     /// The last of each run, with the latest run last.
     claims: OrdMap<BrokerId, Vec<Claim>>,
     logs: OrdMap<PartitionId, Arc<RemoteLog>>,
+    /// `None` unless the cluster takes restore points.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub points: Option<PointState>,
+}
+
+/// The bucket lists the restore points. The metadata know only where they begin and end.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PointState {
+    /// Points with an earlier version have expired.
+    pub oldest: u64,
+    /// The last one that was committed.
+    pub latest: Option<PointId>,
+    /// Points with an earlier version may lack objects, or have another key.
+    pub trusted_from: u64,
+}
+
+impl PointState {
+    /// The latest point, unless it has to be replaced.
+    pub fn trusted(self) -> Option<PointId> {
+        self.latest.filter(|id| id.version >= self.trusted_from)
+    }
 }
 
 /// A deleted topic that may still have objects.
@@ -43,6 +70,27 @@ pub struct DeletedTopic {
     pub version: u64,
     /// When the active controller noticed the deletion.
     pub since: Option<Timestamp>,
+    /// What its partitions had.
+    #[serde(default, skip_serializing_if = "LastOffsets::is_unrecorded")]
+    pub offsets: LastOffsets,
+}
+
+/// By these a restore of a deleted topic tells whether the bucket has all its records.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum LastOffsets {
+    /// The cluster had an earlier metadata version.
+    #[default]
+    Unrecorded,
+    /// A leader didn't report them.
+    Unknown,
+    /// For each partition.
+    Known(Vec<Range<Offset>>),
+}
+
+impl LastOffsets {
+    fn is_unrecorded(&self) -> bool {
+        *self == LastOffsets::Unrecorded
+    }
 }
 
 /// A backup of the metadata.
@@ -85,10 +133,12 @@ pub enum RemoteCommand {
     Restore {
         partition: PartitionId,
         manifest: Option<Box<ManifestSummary>>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        loan: Option<Arc<Loan>>,
     },
     /// The metadata are backed up.
     Snapshot(Snapshot),
-    /// Backups are off, and their snapshots are deleted.
+    /// Backups are off, and their snapshots and points are deleted.
     ForgetSnapshot,
     /// The broker is about to write this claim.
     Claim(Claim),
@@ -98,6 +148,21 @@ pub enum RemoteCommand {
     DateDeletion { topic: TopicId, at: Timestamp },
     /// A deleted topic has no objects any more.
     Forget { topic: TopicId },
+    /// The leaders of a deleted topic had these offsets, and have refused writes since.
+    NoteOffsets {
+        topic: TopicId,
+        offsets: Vec<Range<Offset>>,
+    },
+    /// The points before this version are deleted, and the oldest one left has these manifests. The first such command turns
+    /// points on.
+    KeepPoints {
+        oldest: u64,
+        manifests: Vec<(PartitionId, ObjectName)>,
+    },
+    /// A restore point is in the bucket.
+    AddPoint(PointId),
+    /// The last snapshot or the latest point can't be read, so both are to be replaced.
+    SuspectBackup,
 }
 
 impl RemoteState {
@@ -117,6 +182,24 @@ impl RemoteState {
             true => &RemoteLog::NONE,
             false => log,
         }
+    }
+
+    /// Tells what is garbage in a partition's folder. `None` if nothing is.
+    pub fn horizon(&self, id: PartitionId) -> Option<Horizon> {
+        let log = self.log(id);
+        let latest = log.horizon()?;
+        match self.points {
+            None => Some(latest),
+            Some(_) => log.kept_from.map(|name| Horizon {
+                sequence: name.sequence,
+                manifest: Some(name),
+            }),
+        }
+    }
+
+    /// Whether the bucket has a snapshot or restore points.
+    pub fn keeps_backup(&self) -> bool {
+        self.snapshot.is_some() || self.points.is_some()
     }
 
     /// All pointers.
@@ -154,6 +237,13 @@ impl RemoteState {
             runs.retain(|it| it.run != claim.run);
             runs.push(claim);
             runs.drain(..runs.len().saturating_sub(CLAIMED_RUNS_MAX));
+        }
+    }
+
+    /// `version` is that of the image that is being replayed.
+    fn distrust_points(&mut self, version: u64) {
+        if let Some(points) = &mut self.points {
+            points.trusted_from = version;
         }
     }
 
@@ -201,6 +291,18 @@ impl RemoteCommand {
             ));
         }
         Ok(commands)
+    }
+
+    /// The first metadata version that has it.
+    pub(super) fn needs(&self) -> u16 {
+        match self {
+            RemoteCommand::Restore { loan: Some(_), .. }
+            | RemoteCommand::NoteOffsets { .. }
+            | RemoteCommand::KeepPoints { .. }
+            | RemoteCommand::AddPoint(_)
+            | RemoteCommand::SuspectBackup => VERSION_OF_RESTORE_POINTS,
+            _ => VERSION_OF_TIERING,
+        }
     }
 
     /// Tiered partitions are led by brokers that have the bucket, if possible.
@@ -261,7 +363,17 @@ impl RemoteCommand {
                     .is_none_or(|old| old.name.sequence < new.name.sequence),
                 "there is a later snapshot",
             ),
+            RemoteCommand::AddPoint(new) => require(
+                (remote.points).is_some_and(|points| points.latest < Some(*new)),
+                "there is a later restore point",
+            ),
+            RemoteCommand::KeepPoints { oldest, .. } => require(
+                (remote.points).map_or(*oldest == 0, |points| points.oldest <= *oldest),
+                "that restore point has expired",
+            ),
             RemoteCommand::Unregister { .. }
+            | RemoteCommand::NoteOffsets { .. }
+            | RemoteCommand::SuspectBackup
             | RemoteCommand::ForgetSnapshot
             | RemoteCommand::Claim(_)
             | RemoteCommand::Suspect { .. }
@@ -319,7 +431,7 @@ impl MetadataImage {
         if command.check(self).is_err() {
             return;
         }
-        let remote = Arc::make_mut(&mut self.remote);
+        let (remote, version) = (Arc::make_mut(&mut self.remote), self.version);
         match command.clone() {
             RemoteCommand::Register {
                 broker,
@@ -327,7 +439,10 @@ impl MetadataImage {
                 key,
             } => {
                 remote.marker = Some(marker);
-                remote.brokers.insert(broker, key);
+                let previous = remote.brokers.insert(broker, key);
+                if previous.is_some_and(|previous| previous != key) {
+                    remote.distrust_points(version);
+                }
             }
             RemoteCommand::Unregister { broker } => _ = remote.brokers.remove(&broker),
             RemoteCommand::Commit {
@@ -349,9 +464,29 @@ impl MetadataImage {
             RemoteCommand::Restore {
                 partition,
                 manifest,
-            } => self.restore(partition, manifest.map(|it| *it)),
+                loan,
+            } => self.restore(partition, manifest.map(|it| *it), loan),
             RemoteCommand::Snapshot(snapshot) => remote.snapshot = Some(snapshot),
-            RemoteCommand::ForgetSnapshot => remote.snapshot = None,
+            RemoteCommand::ForgetSnapshot => (remote.snapshot, remote.points) = (None, None),
+            RemoteCommand::NoteOffsets { topic, offsets } => {
+                if let Some(deleted) = remote.deleted.get_mut(&topic) {
+                    deleted.offsets = LastOffsets::Known(offsets);
+                }
+            }
+            RemoteCommand::KeepPoints { oldest, manifests } => {
+                remote.points.get_or_insert_default().oldest = oldest;
+                for (id, name) in manifests {
+                    if let Some(log) = remote.logs.get_mut(&id) {
+                        let log = Arc::make_mut(log);
+                        log.kept_from = log.kept_from.max(Some(name));
+                    }
+                }
+            }
+            RemoteCommand::AddPoint(id) => remote.points.get_or_insert_default().latest = Some(id),
+            RemoteCommand::SuspectBackup => {
+                remote.snapshot = None;
+                remote.distrust_points(version);
+            }
             RemoteCommand::Claim(claim) => remote.add_claim(claim),
             RemoteCommand::Suspect { partition } => self.suspect(partition),
             RemoteCommand::DateDeletion { topic, at } => {
@@ -361,7 +496,10 @@ impl MetadataImage {
             }
             RemoteCommand::Forget { topic } => {
                 if let Some(deleted) = remote.deleted.remove(&topic) {
-                    partition_ids(&deleted.topic).for_each(|id| _ = remote.logs.remove(&id));
+                    deleted
+                        .topic
+                        .partition_ids()
+                        .for_each(|id| _ = remote.logs.remove(&id));
                 }
             }
         }
@@ -370,18 +508,21 @@ impl MetadataImage {
     fn suspect(&mut self, partition: Option<PartitionId>) {
         let ids = match partition {
             Some(id) => Vec::from_iter(self.partition(id).map(|_| id)),
-            None => self
-                .topics_by_id()
-                .flat_map(|it| partition_ids(it))
-                .collect(),
+            None => self.partition_ids().collect(),
         };
         let remote = Arc::make_mut(&mut self.remote);
         ids.into_iter()
             .for_each(|id| remote.log_mut(id).is_suspect = true);
         remote.snapshot.take_if(|_| partition.is_none());
+        remote.distrust_points(self.version);
     }
 
-    fn restore(&mut self, id: PartitionId, manifest: Option<ManifestSummary>) {
+    fn restore(
+        &mut self,
+        id: PartitionId,
+        manifest: Option<ManifestSummary>,
+        loan: Option<Arc<Loan>>,
+    ) {
         if let Some((manifest, partition)) = manifest.as_ref().zip(self.partition(id)) {
             self.change_leader(id, partition.leader, manifest.name.epoch);
         }
@@ -389,13 +530,14 @@ impl MetadataImage {
             sequence: manifest.as_ref().map_or(0, |it| it.name.sequence),
             restored_to: Some(manifest.as_ref().map_or(Offset::ZERO, |it| it.end)),
             manifest,
+            loan,
             ..RemoteLog::NONE
         };
     }
 
     /// The topic's logs begin at their local starts from now on. Uploads that are under way can't be committed.
     pub(super) fn end_tiering(&mut self, topic: &Topic) {
-        for id in partition_ids(topic) {
+        for id in topic.partition_ids() {
             let log = Arc::make_mut(&mut self.remote).log_mut(id);
             (log.sequence, log.deleted_to) = (log.sequence + 1, Offset::ZERO);
             if let Some(manifest) = &mut log.manifest {
@@ -407,23 +549,20 @@ impl MetadataImage {
     /// Remembers a deleted topic if it may have objects, committed or not.
     pub(super) fn remember_for_purge(&mut self, topic: Arc<Topic>) {
         let has_log = |id| self.remote.logs.contains_key(&id);
-        if topic.is_tiered() || self.remote.has_backups() || partition_ids(&topic).any(has_log) {
+        if topic.is_tiered() || self.remote.has_backups() || topic.partition_ids().any(has_log) {
             let (id, deleted) = (
                 topic.id,
                 DeletedTopic {
                     topic,
                     version: self.version,
                     since: None,
+                    offsets: match self.metadata_version() >= VERSION_OF_RESTORE_POINTS {
+                        true => LastOffsets::Unknown,
+                        false => LastOffsets::Unrecorded,
+                    },
                 },
             );
             Arc::make_mut(&mut self.remote).deleted.insert(id, deleted);
         }
     }
-}
-
-fn partition_ids(topic: &Topic) -> impl Iterator<Item = PartitionId> + '_ {
-    topic
-        .partitions
-        .numbered()
-        .map(|(number, _)| topic.partition_id(number))
 }

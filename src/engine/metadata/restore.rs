@@ -11,8 +11,10 @@ use super::change::{ChangeSettings, Decided};
 use super::create_topics::{NewTopic, create_topics};
 use super::mirror_configs::is_mirror_config;
 use super::remote::RemoteCommand;
+use super::share_config::check_delay;
+use super::tier_configs::check_tiering;
 use super::{BrokerDefaults, BrokerEpoch, MetadataCommand, MetadataImage, Refusal, Topic};
-use crate::tier::ManifestSummary;
+use crate::tier::{Loan, ManifestSummary};
 use klamm_model::{BrokerId, Collect, ErrorCode, PartitionId, RoleChange, ScramMechanism, TopicId};
 
 /// Producers that outlive the original cluster may have got their ids after its last backup.
@@ -25,6 +27,9 @@ pub struct RestoredTopic {
     pub topic: NewTopic,
     /// For each partition. The epoch in a manifest's name becomes the partition's first.
     pub manifests: Vec<Option<ManifestSummary>>,
+    /// From which these manifests follow. Nodes of 0.4.0 write the manifests to the bucket instead.
+    #[serde(default)]
+    pub loans: Vec<Arc<Loan>>,
 }
 
 impl RestoredTopic {
@@ -39,17 +44,19 @@ impl RestoredTopic {
         let request = std::slice::from_ref(&self.topic);
         let mut commands =
             create_topics(image, request, settings.new_topics, &settings.limits).remove(0)?;
+        if let Some(MetadataCommand::CreateTopic { configs, .. }) = commands.first() {
+            // As if it were tiered already, since brokers that can only read the bucket may restore it.
+            check_tiering(image, configs, configs, &settings.defaults)?;
+            check_delay(configs, &settings.defaults)?;
+        }
         commands.extend((0..).zip(&self.manifests).map(|(partition, manifest)| {
-            let (partition, manifest) = (
-                PartitionId {
+            MetadataCommand::Remote(RemoteCommand::Restore {
+                partition: PartitionId {
                     topic_id,
                     partition,
                 },
-                manifest.clone().map(Box::new),
-            );
-            MetadataCommand::Remote(RemoteCommand::Restore {
-                partition,
-                manifest,
+                manifest: manifest.clone().map(Box::new),
+                loan: self.loans.get(partition as usize).cloned(),
             })
         }));
         Ok(commands)

@@ -40,6 +40,12 @@ impl Topic {
         }
     }
 
+    /// The ids of all its partitions.
+    pub fn partition_ids(&self) -> impl Iterator<Item = PartitionId> + '_ {
+        let numbered = self.partitions.numbered();
+        numbered.map(|(number, _)| self.partition_id(number))
+    }
+
     /// The number of replicas of the first partition, once its reassignment is complete. New partitions get as many
     /// replicas.
     pub fn replication_factor(&self) -> usize {

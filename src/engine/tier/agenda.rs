@@ -25,6 +25,10 @@ pub enum Chore {
     Snapshot,
     /// Delete the objects of deleted topics.
     Purge,
+    /// Take a restore point.
+    Point,
+    /// List the restore points, and let old ones expire.
+    Expiry,
 }
 
 /// Chores that share a limit.
@@ -35,6 +39,7 @@ pub enum Lane {
     Scrubs,
     Snapshots,
     Purges,
+    Points,
 }
 
 #[derive(Default)]
@@ -57,7 +62,8 @@ impl Chore {
             Chore::Register | Chore::Withdraw => Lane::Registration,
             Chore::Transfer(_) => Lane::Transfers,
             Chore::Scrub(_) => Lane::Scrubs,
-            Chore::Snapshot => Lane::Snapshots,
+            Chore::Snapshot | Chore::Expiry => Lane::Snapshots,
+            Chore::Point => Lane::Points,
             Chore::Purge => Lane::Purges,
         }
     }
@@ -68,7 +74,7 @@ impl Lane {
         match self {
             Lane::Transfers => 32,
             Lane::Scrubs => 4,
-            Lane::Registration | Lane::Snapshots | Lane::Purges => 1,
+            Lane::Registration | Lane::Snapshots | Lane::Purges | Lane::Points => 1,
         }
     }
 }

@@ -13,9 +13,13 @@ use klamm_model::{
 
 use super::agenda::{Agenda, Chore, Lane};
 use super::collector::{Collector, Sweep};
+use super::points::Points;
 use super::purges::Purges;
 use super::snapshots::{CHANGE_DELAY_MS, Snapshots};
-use super::{Claims, KeyId, LocalLog, Policy, RemoteLog, Task};
+use super::{
+    Claims, Cut, KeptPoints, KeyId, LocalLog, PointId, PointRequest, Policy, RemoteLog,
+    RestorePoint, Task,
+};
 use crate::metadata::remote::RemoteCommand;
 use crate::metadata::{MetadataImage, TopicConfig};
 
@@ -35,6 +39,8 @@ pub struct Settings {
     pub garbage_delay_ms: i64,
     /// How long a deleted topic can be restored.
     pub delete_delay_ms: i64,
+    /// How long the restore points keep what was removed.
+    pub keep_points_ms: i64,
     /// How often each partition's objects are checked.
     pub scrub_interval_ms: u64,
 }
@@ -66,7 +72,16 @@ pub enum Work {
     Snapshot,
     /// Tell the operator that the backup will be deleted.
     WarnOfExpiry,
-    /// Delete all snapshots.
+    /// Cut all logs, wait for their uploads, and write the restore point.
+    TakePoint {
+        /// No point is written that [repeats](RestorePoint::repeats) this one.
+        previous: Option<Arc<RestorePoint>>,
+    },
+    /// List the restore points, and read the latest.
+    ListPoints,
+    /// Delete the points before this one, and let what only they needed become garbage.
+    ExpirePoints(PointId),
+    /// Delete all snapshots and points.
     ExpireBackup,
     /// Delete all objects of a topic.
     Purge(TopicId),
@@ -75,7 +90,7 @@ pub enum Work {
 }
 
 /// How [`Work`] has succeeded.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug)]
 pub enum Outcome {
     /// There was nothing to do.
     Idle,
@@ -87,6 +102,10 @@ pub enum Outcome {
     Lagging(Arc<TopicConfig>),
     /// The topic's folder had this many objects.
     Purged(TopicId, usize),
+    /// The bucket has these restore points.
+    Listed(KeptPoints),
+    /// This point is committed. `None` if it would have repeated the previous one.
+    Taken(Option<Arc<RestorePoint>>),
 }
 
 /// How [`Work`] has failed.
@@ -96,6 +115,8 @@ pub enum Failure {
     Unavailable,
     /// The bucket isn't the cluster's, or another history of the cluster has written to it.
     Foreign,
+    /// The store lets this node read, but not write.
+    ReadOnly,
     /// Only this chore has a problem.
     Own,
 }
@@ -105,6 +126,8 @@ pub enum Failure {
 enum Access {
     Open,
     InDoubt,
+    /// It serves only the downloads of a restore.
+    ReadOnly,
     /// The cluster is yet to be told.
     Foreign,
     Withdrawn,
@@ -114,11 +137,14 @@ enum Access {
 pub struct Archiving<Waiter> {
     /// Work asks for a claim before it commits or deletes objects.
     pub claims: Claims<Waiter>,
+    /// This node's part in the restore point that is being taken.
+    pub cut: Option<Cut>,
     settings: Settings,
     access: Access,
     agenda: Agenda,
     collector: Collector,
     snapshots: Snapshots,
+    points: Points,
     purges: Purges,
     /// When a partition was last found lagging, and with which configs.
     lagging: BTreeMap<PartitionId, (Uptime, Arc<TopicConfig>)>,
@@ -141,11 +167,13 @@ impl<Waiter> Archiving<Waiter> {
     pub fn new(settings: Settings, run: u64, now: Now) -> Self {
         Archiving {
             claims: Claims::new(settings.broker, run),
+            cut: None,
             settings,
             access: Access::InDoubt,
             agenda: Agenda::default(),
             collector: Collector::new(now.wall),
             snapshots: Snapshots::default(),
+            points: Points::default(),
             purges: Purges::default(),
             lagging: BTreeMap::new(),
             requested_at: Timestamp::NONE,
@@ -165,6 +193,18 @@ impl<Waiter> Archiving<Waiter> {
     /// Makes everything due that is waiting for the upload interval.
     pub fn request_backup(&mut self, now: Timestamp) {
         self.requested_at = now;
+        self.points.request();
+        self.agenda.add(Chore::Point);
+    }
+
+    /// What has become of the last [request](Self::request_backup), if this node is the active controller.
+    pub fn point_request(&self) -> PointRequest {
+        self.points.requested()
+    }
+
+    /// The point that a restore would take, if this node is the active controller and knows of no damage to it.
+    pub fn latest_point(&self, image: &MetadataImage) -> Option<Arc<RestorePoint>> {
+        self.points.latest(image).cloned()
     }
 
     /// A snapshot of this image is committed.
@@ -181,7 +221,11 @@ impl<Waiter> Archiving<Waiter> {
         if !self.agenda.is_busy(Lane::Scrubs) {
             self.add_scrubs(view);
         }
-        let is_open = |lane| lane == Lane::Registration || self.access == Access::Open;
+        let is_open = |lane| match self.access {
+            Access::Open => true,
+            Access::ReadOnly => matches!(lane, Lane::Registration | Lane::Transfers),
+            _ => lane == Lane::Registration,
+        };
         let chore = self.agenda.start(view.now.uptime, is_open)?;
         Some((chore, self.work(chore, view).unwrap_or(Work::Nothing)))
     }
@@ -196,8 +240,10 @@ impl<Waiter> Archiving<Waiter> {
         if self.access != Access::Open {
             self.agenda.add(Chore::Register);
         }
-        self.agenda.add(Chore::Snapshot);
-        self.agenda.add(Chore::Purge);
+        self.cut.take_if(|cut| cut.is_abandoned(now));
+        for chore in [Chore::Expiry, Chore::Snapshot, Chore::Point, Chore::Purge] {
+            self.agenda.add(chore);
+        }
     }
 
     fn add_scrubs(&mut self, view: &View) {
@@ -217,6 +263,8 @@ impl<Waiter> Archiving<Waiter> {
             Chore::Scrub(partition) => self.collector.sweep(partition).map(Work::Sweep),
             Chore::Snapshot => self.snapshots.work(&self.settings, view, self.requested_at),
             Chore::Purge => (self.purges).work(&self.settings, view, self.clock.time(view.now)),
+            Chore::Point => self.points.work(&self.settings, view),
+            Chore::Expiry => (self.points).upkeep(&self.settings, view, self.clock.time(view.now)),
         }
     }
 
@@ -232,15 +280,21 @@ impl<Waiter> Archiving<Waiter> {
                 self.collector.add(partition);
             }
             (_, Ok(Outcome::Purged(topic, objects))) => self.purges.note(*topic, *objects, now),
+            (_, Ok(Outcome::Listed(kept))) => {
+                self.points.listed(kept.clone(), now);
+                self.agenda.add(Chore::Point);
+            }
+            (_, Ok(Outcome::Taken(point))) => self.points.taken(point.clone(), now),
             _ => {}
         }
         match (chore, outcome) {
             // A scrub that has failed is in the next round.
             (Chore::Scrub(_), _)
-            | (_, Ok(Outcome::Idle | Outcome::Finished | Outcome::Lagging(_))) => {
+            | (_, Ok(Outcome::Idle | Outcome::Finished | Outcome::Lagging(_)))
+            | (_, Ok(Outcome::Taken(_))) => {
                 self.agenda.finish(chore);
             }
-            (_, Ok(Outcome::Unfinished | Outcome::Purged(..))) => {
+            (_, Ok(Outcome::Unfinished | Outcome::Purged(..) | Outcome::Listed(_))) => {
                 self.agenda.finish(chore);
                 self.agenda.add(chore);
             }
@@ -254,8 +308,12 @@ impl<Waiter> Archiving<Waiter> {
     }
 
     fn judge_bucket(&mut self, chore: Chore, failure: Option<Failure>) {
+        // An outage must not keep the logs reserved.
+        self.cut
+            .take_if(|_| chore == Chore::Register && failure.is_some());
         self.access = match (self.access, chore, failure) {
             (_, Chore::Register, None) => Access::Open,
+            (_, Chore::Register, Some(Failure::ReadOnly)) => Access::ReadOnly,
             (Access::InDoubt, Chore::Register, Some(Failure::Foreign)) => {
                 self.agenda.add(Chore::Withdraw);
                 Access::Foreign
@@ -291,7 +349,7 @@ impl<Waiter> Archiving<Waiter> {
             config,
             key: settings.key.filter(|_| view.image.is_private_topic(topic)),
             backs_up: settings.key.is_some() && super::is_backed_up(topic),
-            keeps_backups: remote.has_backups() || remote.snapshot.is_some(),
+            keeps_backups: remote.has_backups() || remote.keeps_backup(),
             interval_ms: match topic {
                 // A restored registry would give a lost schema's id to another schema.
                 SCHEMAS_TOPIC | CONNECT_TOPIC => settings.upload_interval_ms.min(CHANGE_DELAY_MS),
@@ -300,6 +358,7 @@ impl<Waiter> Archiving<Waiter> {
             requested_at: self.requested_at,
             now: view.now.wall,
             retention_time: self.clock.time(view.now),
+            erases: false,
         }
     }
 
@@ -313,10 +372,17 @@ impl<Waiter> Archiving<Waiter> {
         is_asleep: impl FnOnce() -> bool,
     ) -> Option<Task> {
         let task = policy.next_task(remote, local)?;
+        if self.access == Access::ReadOnly {
+            return (task == Task::Download).then_some(task);
+        }
         // Only the log knows when the lag has passed, and a sleeping log shouldn't be woken for that at each tick.
         let was_lagging =
             || (self.lagging.get(&partition)).is_some_and(|(_, config)| *config == policy.config);
-        if task == Task::Upload && was_lagging() && is_asleep() && !policy.is_backup_due(remote) {
+        if task == Task::Upload
+            && was_lagging()
+            && is_asleep()
+            && !policy.is_backup_due(remote, local)
+        {
             return policy
                 .needs_maintenance(remote, local)
                 .then_some(Task::Maintain);

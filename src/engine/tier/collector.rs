@@ -1,6 +1,6 @@
 //! [`Collector`]: decides when a partition's folder is listed: after its uploads, and once in each scrub interval.
 //!
-//! It goes by the pointers as they were a while ago, so that readers of an earlier manifest can finish. What was garbage then
+//! It goes by the horizons as they were a while ago, so that readers of an earlier manifest can finish. What was garbage then
 //! stays garbage, so even a deposed leader may delete it.
 
 use std::collections::BTreeSet;
@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use klamm_model::{Collect, PartitionId, Timestamp, TopicId, Uptime};
 
-use super::{RemoteLog, Settings, View};
+use super::{Horizon, Settings, View};
 use crate::metadata::MetadataImage;
 
 /// The order to list a partition's folder, which finds garbage and missing objects.
@@ -16,9 +16,9 @@ use crate::metadata::MetadataImage;
 pub struct Sweep {
     /// Whose folder.
     pub partition: PartitionId,
-    /// The pointer that tells what is garbage.
-    pub earlier: RemoteLog,
-    /// Deleting needs a later claim than this [count](super::Claims::count). With `None`, nothing may be deleted.
+    /// With `None`, nothing may be deleted.
+    pub horizon: Option<Horizon>,
+    /// Deleting needs a later claim than this [count](super::Claims::count), or else a new one.
     pub deletes_after: Option<u64>,
 }
 
@@ -84,6 +84,7 @@ impl Collector {
         }
         let mut due = std::mem::take(&mut self.changed);
         due.extend(self.due_for_scrub(settings, view));
+        due.extend(self.released(settings, view));
         (self.scrubbed_to, self.earlier) = (view.now.wall, view.image.clone());
         let until = view.now.uptime + settings.garbage_delay_ms;
         self.round = Round::Waiting { until, due };
@@ -106,6 +107,22 @@ impl Collector {
         uploaded.filter(is_due).collect()
     }
 
+    /// The partitions whose manifest in the oldest restore point has changed since the last round.
+    fn released(&self, settings: &Settings, view: &View) -> Vec<PartitionId> {
+        let (before, now) = (self.earlier.remote(), view.image.remote());
+        // A node that has just started can't tell, and leaves them to their next scrub.
+        if [0, view.image.version()].contains(&self.earlier.version()) {
+            return Vec::new();
+        }
+        let is_led = |id: &PartitionId| {
+            (view.image.partition(*id)).is_some_and(|partition| partition.leader == settings.broker)
+        };
+        let changed = now
+            .logs()
+            .filter(|(id, log)| log.kept_from != before.log(*id).kept_from);
+        changed.map(|(id, _)| id).filter(is_led).collect()
+    }
+
     /// A borrowed partition is only checked, and comes again in the next round.
     pub fn sweep(&mut self, partition: PartitionId) -> Option<Sweep> {
         let Round::Sweeping { claims, borrowed } = &self.round else {
@@ -115,8 +132,8 @@ impl Collector {
         self.changed.extend(is_borrowed.then_some(partition));
         Some(Sweep {
             partition,
-            earlier: self.earlier.remote().log(partition).clone(),
-            deletes_after: (!is_borrowed).then_some(*claims),
+            horizon: (self.earlier.remote().horizon(partition)).filter(|_| !is_borrowed),
+            deletes_after: Some(*claims),
         })
     }
 

@@ -5,7 +5,7 @@ use std::ops::Range;
 use klamm_model::{ClusterId, LeaderEpoch, Offset, Timestamp, TopicId};
 use serde::{Deserialize, Serialize};
 
-use super::{KeyId, ManifestSummary, ObjectName, Purpose};
+use super::{KeyId, ManifestSummary, ObjectKind, ObjectName, Purpose};
 
 /// How many entries move to a page at once.
 const PAGE_ENTRIES: usize = 1000;
@@ -31,6 +31,9 @@ pub struct Manifest {
     pub key: Option<KeyId>,
     /// It has all records that were stable at this time.
     pub complete_at: Timestamp,
+    /// The transactions that a restore has cut off, which count as aborted: each producer, its first offset, and the cut.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unfinished: Vec<(i64, Offset, Offset)>,
 }
 
 /// A manifest's entry.
@@ -71,6 +74,28 @@ pub struct Origin {
 }
 
 impl DataObject {
+    /// An entry without an object, for records that a partial restore lacks. It expires as if it were written at this time.
+    pub fn gap(offsets: Range<Offset>, time: Timestamp) -> DataObject {
+        DataObject {
+            name: ObjectName {
+                sequence: 0,
+                epoch: LeaderEpoch(0),
+                random: 0,
+                kind: ObjectKind::Data,
+            },
+            offsets,
+            bytes: 0,
+            index_bytes: 0,
+            max_timestamp: Timestamp::NONE,
+            uploaded_at: time,
+        }
+    }
+
+    /// Whether it is such an entry.
+    pub fn is_gap(&self) -> bool {
+        self.bytes == 0
+    }
+
     /// The time from which retention counts its age.
     pub fn time(&self) -> Timestamp {
         match self.max_timestamp {
@@ -99,6 +124,7 @@ impl Manifest {
         (self.start, self.end) = (start, self.end.max(start));
         self.objects.retain(|it| it.offsets.end > start);
         self.pages.retain(|it| it.end > start);
+        self.unfinished.retain(|(.., cut)| *cut > start);
         let begun = self.epochs.partition_point(|it| it.1 <= start);
         self.epochs.drain(..begun.saturating_sub(1));
         self.mark_copied(start);
@@ -117,7 +143,7 @@ impl Manifest {
         self.origins
             .iter_mut()
             .for_each(|it| it.offsets.end = it.offsets.end.min(end));
-        self.mark_copied(start);
+        self.origins.retain(|origin| !origin.offsets.is_empty());
     }
 
     /// Lets new objects have these offsets, which are all of one entry's, or its last ones.
@@ -140,18 +166,6 @@ impl Manifest {
             end: offset,
             ..Manifest::default()
         }
-    }
-
-    /// The manifest with which another topic takes over the records below `end` from this one.
-    pub fn restored(mut self, cluster: ClusterId, topic: TopicId, end: Offset) -> Manifest {
-        self.pages.clear();
-        self.origins.push(Origin {
-            cluster,
-            topic,
-            offsets: self.start..self.end,
-        });
-        self.truncate(end);
-        self
     }
 
     /// The restored objects below this offset are in the partition's own folder now.

@@ -29,10 +29,18 @@ pub enum ObjectKind {
     Manifest,
     /// A snapshot of the cluster's metadata. Its sequence number is the image's version.
     Metadata,
+    /// A restore point, with the name that [`PointId`](super::PointId) gives it.
+    Point,
 }
 
 impl ObjectKind {
-    const ALL: [ObjectKind; 4] = [Self::Data, Self::Page, Self::Manifest, Self::Metadata];
+    const ALL: [ObjectKind; 5] = [
+        Self::Data,
+        Self::Page,
+        Self::Manifest,
+        Self::Metadata,
+        Self::Point,
+    ];
 
     fn extension(self) -> &'static str {
         match self {
@@ -40,6 +48,7 @@ impl ObjectKind {
             Self::Page => "page",
             Self::Manifest => "manifest",
             Self::Metadata => "metadata",
+            Self::Point => "point",
         }
     }
 }

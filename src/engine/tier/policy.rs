@@ -29,6 +29,10 @@ pub struct LocalLog {
     pub bytes: u64,
     /// At least this much of that isn't uploaded.
     pub backlog_bytes: u64,
+    /// A restore point or a deletion waits for the upload of the records below this offset.
+    pub wanted_end: Offset,
+    /// Whether a restore point still needs the manifest's oldest records.
+    pub is_reserved: bool,
 }
 
 /// What a leader does next.
@@ -47,6 +51,7 @@ pub enum Task {
 }
 
 /// The rules for one topic, at one moment.
+#[derive(Clone)]
 pub struct Policy {
     /// The topic's configs.
     pub config: Arc<TopicConfig>,
@@ -64,6 +69,8 @@ pub struct Policy {
     pub now: Timestamp,
     /// The same, unless the clock has just jumped.
     pub retention_time: Timestamp,
+    /// Whether the values that compaction has removed must leave the backup now.
+    pub erases: bool,
 }
 
 /// Whether a backup has this topic. No transaction outlives a restore, so their state is left out.
@@ -89,9 +96,10 @@ impl Policy {
         }
     }
 
-    /// Whether a backup needs all stable records now, whatever `remote.copy.lag.*` says.
-    pub fn is_backup_due(&self, remote: &RemoteLog) -> bool {
-        self.backs_up && self.is_overdue(remote)
+    /// Whether all stable records are needed now, whatever `remote.copy.lag.*` says.
+    pub fn is_backup_due(&self, remote: &RemoteLog, local: &LocalLog) -> bool {
+        let is_wanted = remote.end() < local.wanted_end && local.wanted_end <= local.stable_end;
+        is_wanted || (self.backs_up && self.is_overdue(remote))
     }
 
     /// `None` if the bucket is up to date.
@@ -124,13 +132,16 @@ impl Policy {
 
     /// Whether [`Task::Maintain`] would change anything.
     pub fn needs_maintenance(&self, remote: &RemoteLog, local: &LocalLog) -> bool {
-        let has_work = |it: &ManifestSummary| {
-            let expires =
-                |(time, bytes)| self.expires(time, it.bytes - bytes + local.backlog_bytes);
-            !it.origins.is_empty() || it.oldest.is_some_and(expires)
+        let expires = |manifest: &ManifestSummary| {
+            let rest = |bytes| manifest.bytes - bytes + local.backlog_bytes;
+            (manifest.oldest).is_some_and(|(time, bytes)| self.expires(time, rest(bytes)))
         };
         let has_deleted = |it: &ManifestSummary| it.start < remote.log_start(local.start);
-        remote.manifest.as_ref().is_some_and(has_deleted) || remote.tier().is_some_and(has_work)
+        let is_borrowed = |manifest: &ManifestSummary| !manifest.origins.is_empty();
+        let may_shrink = || {
+            remote.manifest.as_ref().is_some_and(has_deleted) || remote.tier().is_some_and(expires)
+        };
+        remote.tier().is_some_and(is_borrowed) || (!local.is_reserved && may_shrink())
     }
 
     fn is_upload_due(&self, remote: &RemoteLog, local: &LocalLog) -> bool {
@@ -146,7 +157,8 @@ impl Policy {
         }
 
         let has_segment = local.sealed_end.max(local.start) > end;
-        local.stable_end > end && (has_segment || self.is_overdue(remote))
+        let is_due = self.is_overdue(remote) || self.is_backup_due(remote, local);
+        local.stable_end > end && (has_segment || is_due)
     }
 
     fn is_overdue(&self, remote: &RemoteLog) -> bool {
@@ -161,7 +173,7 @@ impl Policy {
     }
 
     /// Whether a backup has to be replaced as a whole.
-    fn is_obsolete(&self, manifest: &ManifestSummary, local: &LocalLog) -> bool {
+    pub(super) fn is_obsolete(&self, manifest: &ManifestSummary, local: &LocalLog) -> bool {
         let is_bloated = manifest.bytes > BACKUP_GROWTH_MAX * local.bytes + OVERHEAD_BYTES;
         // Values that must leave the log in time must leave its backup too.
         let period_ms = self
@@ -169,7 +181,8 @@ impl Policy {
             .max_compaction_lag_ms
             .max(self.interval_ms.saturating_mul(INTERVALS_PER_RENEWAL_MIN));
         let is_stale = manifest.complete_at.0 / period_ms < self.now.0 / period_ms;
-        let is_compacted = self.config.cleanup_policy.compacts() && (is_bloated || is_stale);
+        let is_compacted =
+            self.config.cleanup_policy.compacts() && (is_bloated || is_stale || self.erases);
         manifest.purpose == Purpose::Backup
             && (is_compacted || manifest.key != self.key || !manifest.origins.is_empty())
     }
@@ -202,6 +215,10 @@ impl Policy {
         if committed.objects.is_empty() {
             committed.move_start(local.start);
         }
+        // No reservation brings back records that were deleted before their upload.
+        if committed.end < local.start {
+            committed.move_start(remote.log_start(local.start));
+        }
         match committed.end < local.start {
             true => Err(format!(
                 "offsets {} to {} are neither in the bucket nor on the leader: elect a replica that has them, or delete the records before offset {}",
@@ -215,6 +232,9 @@ impl Policy {
 
     /// Drops what is deleted or has expired. A backup follows the start of its log.
     pub fn expire(&self, manifest: &mut Manifest, remote: &RemoteLog, local: &LocalLog) {
+        if local.is_reserved {
+            return;
+        }
         manifest.move_start(remote.log_start(local.start));
         let mut rest = manifest.bytes() + local.backlog_bytes;
         let expired = manifest.objects.iter().take_while(|it| {

@@ -54,9 +54,12 @@ impl Purges {
         };
         let quiet_ms = settings.garbage_delay_ms.saturating_mul(QUIET_DELAYS);
         // A snapshot from before the deletion would name objects that are gone.
+        let remote = view.image.remote();
         let is_in_backup = settings.key.is_some()
-            && (view.image.remote().snapshot)
-                .is_some_and(|snapshot| snapshot.name.sequence < deletion.version);
+            && (remote.snapshot).is_some_and(|snapshot| snapshot.name.sequence < deletion.version);
+        let is_kept = remote.points.is_some_and(|points| {
+            points.oldest < deletion.version || now - since < settings.keep_points_ms
+        });
         match self.folders.get(&topic) {
             Some(Folder::StayedEmpty) => {
                 // If the commit fails, the folder is checked again.
@@ -65,7 +68,7 @@ impl Purges {
                 Some(Work::Commit(RemoteCommand::Forget { topic }))
             }
             Some(Folder::EmptiedAt(time)) if view.now.uptime - *time < quiet_ms => None,
-            _ if now - since < settings.delete_delay_ms || is_in_backup => None,
+            _ if now - since < settings.delete_delay_ms || is_in_backup || is_kept => None,
             _ if view.image.restore_sources().any(|source| source == topic) => None,
             _ => Some(Work::Purge(topic)),
         }

@@ -1,9 +1,11 @@
 //! [`RemoteLog`]: the metadata's pointer to what a partition has in the bucket.
 
+use std::sync::Arc;
+
 use klamm_model::{Collect, LeaderEpoch, LogSummary, Offset, Timestamp};
 use serde::{Deserialize, Serialize};
 
-use super::{Manifest, ObjectName, Origin};
+use super::{Loan, Manifest, ObjectName, Origin};
 use crate::replica::Epochs;
 
 /// It answers all questions that need no records, so that they cost no request to the store.
@@ -19,6 +21,35 @@ pub struct RemoteLog {
     pub restored_to: Option<Offset>,
     /// Whether the leader has to compare it with the bucket. Until then nothing is garbage, and replicas keep their records.
     pub is_suspect: bool,
+    /// Its manifest in the oldest restore point.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kept_from: Option<ObjectName>,
+    /// What it began with, if it was restored.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub loan: Option<Arc<Loan>>,
+}
+
+/// The oldest commit of a partition that anybody may still read. Of the objects that were written up to that commit, later
+/// manifests list only those that its own manifest has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Horizon {
+    /// The number of the commit.
+    pub sequence: u64,
+    /// `None` if the commit gave up a backup.
+    pub manifest: Option<ObjectName>,
+}
+
+impl Horizon {
+    /// Whether it is too late to commit this object. Then it is garbage unless the manifest needs it.
+    pub fn has_passed(&self, name: ObjectName) -> bool {
+        name.sequence <= self.sequence && self.manifest != Some(name)
+    }
+
+    /// Tells which objects can be deleted, given its manifest.
+    pub fn garbage(self, manifest: Option<&Manifest>) -> impl Fn(ObjectName) -> bool + use<> {
+        let needed = manifest.into_iter().flat_map(Manifest::names).collect_set();
+        move |name| self.has_passed(name) && !needed.contains(&name)
+    }
 }
 
 /// Why records are uploaded.
@@ -82,6 +113,8 @@ impl RemoteLog {
         deleted_to: Offset::ZERO,
         restored_to: None,
         is_suspect: false,
+        kept_from: None,
+        loan: None,
     };
 
     /// The manifest, if clients read from it.
@@ -124,17 +157,25 @@ impl RemoteLog {
         self.sequence + if self.is_suspect { 2 } else { 1 }
     }
 
-    /// Whether it is too late to commit this object. Then it is garbage unless the manifest needs it.
-    pub fn has_passed(&self, name: ObjectName) -> bool {
-        !self.is_suspect
-            && name.sequence <= self.sequence
-            && self.manifest.as_ref().is_none_or(|it| it.name != name)
+    /// Retention may delete the records below this offset, if they are to be backed up first.
+    pub fn saved_end(&self) -> Offset {
+        match self.is_suspect {
+            true => self.deleted_to,
+            false => self.end(),
+        }
     }
 
-    /// Tells which objects can be deleted, given this pointer's manifest.
-    pub fn garbage(&self, manifest: Option<&Manifest>) -> impl Fn(ObjectName) -> bool + '_ {
-        let needed = manifest.into_iter().flat_map(Manifest::names).collect_set();
-        move |name| self.has_passed(name) && !needed.contains(&name)
+    /// The horizon without restore points. `None` if nothing is garbage.
+    pub fn horizon(&self) -> Option<Horizon> {
+        (!self.is_suspect).then(|| Horizon {
+            sequence: self.sequence,
+            manifest: self.manifest.as_ref().map(|manifest| manifest.name),
+        })
+    }
+
+    /// The loan, if this is the name of its manifest.
+    pub fn loan_for(&self, name: ObjectName) -> Option<&Arc<Loan>> {
+        self.loan.as_ref().filter(|loan| loan.name == name)
     }
 
     /// Whether the bucket has only a copy of the leader's log, so that missing objects can be uploaded again.

@@ -45,7 +45,7 @@ impl Snapshots {
             return (is_controller && self.is_due(settings, view, requested_at))
                 .then_some(Work::Snapshot);
         }
-        if remote.has_backups() || remote.snapshot.is_none() {
+        if remote.has_backups() || !remote.keeps_backup() {
             self.abandoned_at = None;
             return None;
         }

@@ -1,4 +1,4 @@
-//! Restore (Klamm's own): creates topics from the bucket. A whole cluster takes several requests. DescribeRemote shows when the records are back.
+//! Restore (Klamm's own): RestoreBackup with fewer options, for programs that were written against Klamm 0.4.0.
 
 use klamm_kafka_derive::Kafka;
 use serde::{Deserialize, Serialize};

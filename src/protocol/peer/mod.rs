@@ -164,6 +164,16 @@ impl Kind {
     pub const DEAD_LETTERS: Kind = Kind(21);
     /// The active controller asks in which of a broker's partitions share groups have locks. On the data lane.
     pub const REPORT_LOCKS: Kind = Kind(22);
+    /// The active controller asks for a step of a restore point. On the data lane.
+    pub const CUT_LOGS: Kind = Kind(23);
+    /// Asks leaders to upload topics that are about to be deleted or restored. On the data lane.
+    pub const SAVE_TOPICS: Kind = Kind(24);
+    /// Asks leaders to check or erase objects in the bucket. On the data lane.
+    pub const INSPECT_OBJECTS: Kind = Kind(25);
+    /// Asks whether a node runs on its original data directory. On the data lane.
+    pub const ASK_STANDING: Kind = Kind(26);
+    /// Asks whether a node can read the bucket. On the data lane.
+    pub const REACH_BUCKET: Kind = Kind(27);
 }
 
 impl fmt::Display for Kind {
@@ -190,6 +200,11 @@ impl fmt::Display for Kind {
             Kind::SHARE_STATE => f.write_str("share state"),
             Kind::INSPECT_SHARES => f.write_str("inspect shares"),
             Kind::DEAD_LETTERS => f.write_str("dead letters"),
+            Kind::CUT_LOGS => f.write_str("cut logs"),
+            Kind::SAVE_TOPICS => f.write_str("save topics"),
+            Kind::INSPECT_OBJECTS => f.write_str("inspect objects"),
+            Kind::ASK_STANDING => f.write_str("ask standing"),
+            Kind::REACH_BUCKET => f.write_str("reach bucket"),
             Kind(other) => write!(f, "kind {other}"),
         }
     }

@@ -2,11 +2,15 @@
 //!
 //! It has no checksum, since earlier releases change it. A backup has one, and each is restored from the other.
 
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
+use std::time::UNIX_EPOCH;
 
+use super::LOGS_DIR;
 use super::{DataDir, DataDirError, IDENTITY_FILE, Layout, checked, read_text, storage, value_of};
 use crate::fs::{FileSystem, parent_of, read_all, replace_file};
 use klamm_model::{BrokerId, ClusterId};
+use klamm_record::checksum::crc32c;
 
 /// The backup overrules the identity file, so a future layout must change the version in both.
 const BACKUP_FILE: &str = "meta.backup";
@@ -45,6 +49,27 @@ impl DataDir {
     /// Tells a cluster that was relocated or recovered from the one that it descends from. `None` for any other.
     pub fn branch(&self) -> Option<&str> {
         self.branch.as_deref()
+    }
+
+    /// A short form of [`Self::branch`].
+    pub fn branch_checksum(&self) -> u32 {
+        crc32c(self.branch().unwrap_or_default().as_bytes())
+    }
+
+    /// A number that stays the same for as long as the directory exists, and that a copy of its files doesn't have: when its
+    /// folder of logs was created, or that folder's inode if the file system doesn't tell.
+    pub fn place(&self) -> u64 {
+        let Ok(folder) = std::fs::metadata(self.path.join(LOGS_DIR)) else {
+            return 0;
+        };
+        let created = folder
+            .created()
+            .ok()
+            .and_then(|time| time.duration_since(UNIX_EPOCH).ok());
+        match created.map(|age| age.as_nanos() as u64) {
+            Some(nanos @ 1..) => nanos,
+            _ => folder.ino(),
+        }
     }
 
     /// Changes the branch. A new directory stores it when it is claimed.

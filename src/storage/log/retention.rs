@@ -74,14 +74,28 @@ impl Log {
     /// the high watermark allows it. If all sealed segments go, the active one may go too. A log
     /// that is only compacted keeps its segments. Also forgets idle producers.
     pub fn apply_retention(&mut self, now: Timestamp) -> Result<RemovalJob, LogError> {
-        let limits = match self.config.cleanup.deletes() {
+        self.apply_retention_below(self.end_offset, now)
+    }
+
+    /// Like [`Self::apply_retention`], but keeps the records from this offset on.
+    pub fn apply_retention_below(
+        &mut self,
+        upper: Offset,
+        now: Timestamp,
+    ) -> Result<RemovalJob, LogError> {
+        let end = self.end_of_excess(self.retention(), upper, now, ANY_TIME)?;
+        self.remove_expired(end, now)
+    }
+
+    /// The limits by which segments are removed.
+    pub fn retention(&self) -> RetentionLimits {
+        match self.config.cleanup.deletes() {
             true => RetentionLimits {
                 ms: self.config.retention_ms,
                 bytes: self.config.retention_bytes,
             },
             false => RetentionLimits::default(),
-        };
-        self.remove_expired(self.expired_to(limits, now)?, now)
+        }
     }
 
     /// Like [`Self::apply_retention`], for a log whose records below `uploaded` are in a bucket.

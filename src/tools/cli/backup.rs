@@ -1,5 +1,7 @@
-//! `klamm backup`: starts, describes and verifies backups.
+//! `klamm backup`: takes, lists, describes, verifies and erases backups.
 
+mod erase;
+mod list;
 mod now;
 pub mod restore;
 mod status;
@@ -10,6 +12,9 @@ use std::time::{Duration, Instant};
 
 use crate::error::CliError;
 use crate::output::{inform, warn};
+use klamm_client::{Admin, ClientError};
+use klamm_inspect::brokers;
+use klamm_model::{BrokerId, ErrorCode};
 
 pub use status::behind;
 
@@ -19,16 +24,43 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
     Now(now::Args),
+    List(list::Args),
     Status(status::Args),
     Verify(verify::Args),
+    Erase(erase::Args),
 }
 
 pub async fn run(command: Command) -> Result<(), CliError> {
     match command {
         Command::Now(args) => now::run(args).await,
+        Command::List(args) => list::run(args).await,
+        Command::Erase(args) => erase::run(args).await,
         Command::Status(args) => status::run(args).await,
         Command::Verify(args) => verify::run(args).await,
     }
+}
+
+/// For the requests that any broker answers for the whole cluster.
+async fn any_broker(admin: &Admin) -> Result<BrokerId, CliError> {
+    let broker = brokers::active(admin).await?.pop();
+    broker.ok_or_else(|| CliError::failed("no broker is active"))
+}
+
+/// Has the brokers list their objects, and returns the problems. `None` if they can't be asked for that.
+async fn check_objects(admin: &Admin) -> Result<Option<Vec<String>>, CliError> {
+    let broker = any_broker(admin).await?;
+    let is_supported = match admin.describe_backup(broker, false).await {
+        Err(ClientError::UnsupportedApi { .. }) => false,
+        Err(error) => error.code() != Some(ErrorCode::ClusterAuthorizationFailed),
+        Ok(state) => state.checks_objects,
+    };
+    if !is_supported {
+        return Ok(None);
+    }
+    let checked = admin.check_backup(broker).await;
+    Ok(Some(checked.unwrap_or_else(|error| {
+        vec![format!("the objects can't be checked: {error}")]
+    })))
 }
 
 /// For the commands that wait for the brokers.

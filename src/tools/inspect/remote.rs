@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use crate::brokers;
+use crate::brokers::{self, Answers};
 use klamm_client::{Admin, ClientError, TopicMetadata};
 use klamm_model::{BrokerId, Collect, TRANSACTIONS_TOPIC, Timestamp};
+use klamm_protocol::describe_backup;
 use klamm_protocol::describe_remote::RemotePartition;
 
 /// The answers of all brokers together.
@@ -105,6 +106,52 @@ impl RemoteStatus {
         all.filter(|it| !reported.contains(it))
             .map(|(topic, number)| format!("{topic}-{number}"))
             .collect()
+    }
+}
+
+/// What the brokers know of the restore points.
+pub struct PointStatus {
+    pub answers: Answers<describe_backup::Response>,
+}
+
+impl PointStatus {
+    pub async fn gather(admin: &Admin, brokers: &[BrokerId], lists_topics: bool) -> PointStatus {
+        let ask = |id| async move {
+            match admin.describe_backup(id, lists_topics).await {
+                Err(ClientError::UnsupportedApi { .. }) => Ok(Default::default()),
+                answer => answer,
+            }
+        };
+        PointStatus {
+            answers: brokers::ask(brokers, ask).await,
+        }
+    }
+
+    pub fn are_taken(&self) -> bool {
+        self.answers.given.values().any(|state| state.takes_points)
+    }
+
+    /// The active controller's answer, or else any.
+    pub fn latest(&self) -> Option<&describe_backup::Response> {
+        (self.answers.given.values()).max_by_key(|state| (state.is_controller, state.point_time))
+    }
+
+    /// Of the point that a restore would take.
+    pub fn time(&self) -> Option<Timestamp> {
+        known(self.latest()?.point_time)
+    }
+
+    /// How many of these partitions' offsets that point lacks. `None` if the active controller hasn't read it.
+    pub fn lacking_offsets(&self, partitions: &[RemotePartition]) -> Option<u64> {
+        let topics = self.latest()?.topics.iter();
+        let ends = topics.map(|topic| (&topic.name, &topic.ends)).collect_map();
+        let lacking = partitions.iter().map(|partition| {
+            let saved = ends
+                .get(&partition.topic)?
+                .get(partition.partition as usize)?;
+            Some((partition.end - partition.start.max(*saved)).max(0) as u64)
+        });
+        lacking.sum()
     }
 }
 

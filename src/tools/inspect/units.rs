@@ -48,6 +48,11 @@ pub fn time(text: &str) -> Result<Timestamp, String> {
     })
 }
 
+/// Formats a time with its milliseconds, so that [`time`] gives it back.
+pub fn exact_time(time: Timestamp) -> String {
+    jiff::Timestamp::from_millisecond(time.0).map_or(time.to_string(), |time| format!("{time:.3}"))
+}
+
 /// Splits `1.5 MiB` into the number and the bytes of its unit. A text that doesn't start with a digit stays whole.
 pub fn split_size(text: &str) -> Result<(&str, f64), String> {
     let unit = text.trim_start_matches(|c: char| c.is_ascii_digit() || c == '.');

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use klamm::engine::metadata::MetadataImage;
-use klamm::engine::tier::{Claim, Manifest, ObjectName, RemoteLog};
+use klamm::engine::tier::{Claim, Manifest, ObjectName, PointId, RemoteLog, RestorePoint};
 use klamm::model::{PartitionId, TopicId};
 
 pub type Path = (PartitionId, ObjectName);
@@ -14,6 +14,7 @@ pub struct Bucket {
     pub is_unmounted: bool,
     pub claims: Vec<Claim>,
     pub snapshots: BTreeMap<ObjectName, Arc<MetadataImage>>,
+    pub points: BTreeMap<PointId, Arc<RestorePoint>>,
     /// Data objects have no contents.
     pub objects: BTreeMap<Path, Option<Manifest>>,
     /// The last time at which a committed manifest listed each object.
@@ -54,6 +55,24 @@ impl Bucket {
             needed.extend(names.map(|name| (partition, name)));
         }
         needed
+    }
+
+    /// Whether a restore point that hasn't expired needs this object.
+    pub fn is_in_point(&self, image: &MetadataImage, (partition, name): Path) -> bool {
+        let oldest = image.remote().points.map_or(0, |points| points.oldest);
+        let kept = self
+            .points
+            .values()
+            .filter(|point| point.id.version >= oldest);
+        let mut manifests = kept.filter_map(|point| point.extents.get(&partition)?.manifest);
+        manifests.any(|manifest| {
+            let listed = self
+                .objects
+                .get(&(partition, manifest))
+                .into_iter()
+                .flatten();
+            manifest == name || listed.flat_map(Manifest::names).any(|data| data == name)
+        })
     }
 
     /// The topics that a restore would create.

@@ -23,7 +23,8 @@ use world::World;
 /// Seeds when nobody asks for more.
 const SEEDS: u64 = 40;
 /// What must happen in [`SEEDS`] runs, or the invariants say little.
-const EXPECTED: [&str; 6] = [
+const EXPECTED: [&str; 7] = [
+    "points expired",
     "garbage deleted",
     "claims shared",
     "copies stopped",
@@ -37,6 +38,8 @@ const EXPECTED: [&str; 6] = [
 enum Invariant {
     /// An object stays for the garbage delay after the last committed manifest that lists it.
     ReadersFinish,
+    /// A restore point has its objects, and stays until the next one is as old as points are kept.
+    PointsStay,
     /// A deleted topic stays for the delete delay, and for as long as the backup of the metadata has it.
     DeletedTopicsStay,
     /// Once the original has committed work that it began after its disks were copied, the copy writes and deletes nothing.
@@ -50,6 +53,10 @@ enum Invariant {
 enum Broken {
     /// A sweep goes by the node's current pointer.
     NoGarbageDelay,
+    /// A sweep goes by an earlier pointer, whatever the restore points have.
+    PointsIgnored,
+    /// Only the latest point is kept.
+    NoKeepingTime,
     /// The controller purges a topic at once.
     NoDeleteDelay,
     /// Work is content with any earlier claim.
@@ -62,12 +69,14 @@ enum Broken {
 
 impl Broken {
     /// Each rule with the invariant whose check must find it, and a seed with which it does.
-    const ALL: [(Broken, Invariant, u64); 5] = [
-        (Broken::NoGarbageDelay, Invariant::ReadersFinish, 1),
+    const ALL: [(Broken, Invariant, u64); 7] = [
+        (Broken::PointsIgnored, Invariant::PointsStay, 1),
+        (Broken::NoKeepingTime, Invariant::PointsStay, 1),
+        (Broken::NoGarbageDelay, Invariant::ReadersFinish, 0),
         (Broken::NoDeleteDelay, Invariant::DeletedTopicsStay, 1),
         (Broken::AnyClaimCounts, Invariant::CopiesAreFenced, 0),
         (Broken::ClaimsUnchecked, Invariant::CopiesAreFenced, 0),
-        (Broken::OnePurge, Invariant::BucketSettles, 9),
+        (Broken::OnePurge, Invariant::BucketSettles, 19),
     ];
 
     fn invariant(self) -> Invariant {

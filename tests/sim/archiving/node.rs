@@ -7,8 +7,9 @@ use std::sync::Arc;
 use klamm::engine::metadata::remote::{RemoteCommand, Snapshot};
 use klamm::engine::metadata::{MetadataImage, TopicConfig};
 use klamm::engine::tier::{
-    Archiving, Chore, Claim, DataObject, Failure, KeyId, LocalLog, Manifest, ObjectKind,
-    ObjectName, Outcome, Policy, RemoteLog, Settings, Sweep, Task, View, Work,
+    Archiving, Chore, Claim, DataObject, Extent, Failure, KeptPoints, KeyId, LocalLog, Manifest,
+    ObjectKind, ObjectName, Outcome, PointId, Policy, RestorePoint, Settings, Sweep, Task, View,
+    Work,
 };
 use klamm::model::{BrokerId, LeaderEpoch, Now, Offset, PartitionId, TopicId};
 use klamm_harness::rng::Rng;
@@ -48,6 +49,8 @@ pub enum Step {
     TakeSnapshot,
     PutSnapshot(ObjectName, Arc<MetadataImage>),
     ReportSaved(Arc<MetadataImage>),
+    PutPoint(Arc<RestorePoint>),
+    DeletePointsBefore(PointId),
     Delete(Vec<Path>),
     Purge(TopicId),
     Commit(RemoteCommand),
@@ -59,6 +62,7 @@ pub struct Surroundings<'a> {
     pub logs: &'a BTreeMap<PartitionId, Range<Offset>>,
     pub config: &'a Arc<TopicConfig>,
     pub bucket: &'a Bucket,
+    pub takes_points: bool,
     pub broken: Option<Broken>,
     pub rng: &'a mut Rng,
 }
@@ -166,6 +170,9 @@ impl Node {
             },
             Work::Sweep(sweep) => sweep_steps(sweep, around),
             Work::Snapshot => vec![Step::AskClaim(None), Step::TakeSnapshot],
+            Work::TakePoint { previous } => return point_plan(previous, &around.view),
+            Work::ListPoints => return (Vec::new(), Outcome::Listed(kept_points(around))),
+            Work::ExpirePoints(oldest) => expiry_steps(oldest, around.bucket),
             Work::Purge(topic) if around.broken == Some(Broken::OnePurge) => {
                 vec![
                     Step::Purge(topic),
@@ -173,6 +180,7 @@ impl Node {
                 ]
             }
             Work::Purge(topic) => vec![Step::AskClaim(None), Step::Purge(topic)],
+            Work::Commit(RemoteCommand::KeepPoints { .. }) if !around.takes_points => Vec::new(),
             Work::Commit(command) => return (vec![Step::Commit(command)], Outcome::Unfinished),
             Work::WarnOfExpiry | Work::ExpireBackup => unreachable!("all nodes have the key"),
         };
@@ -251,29 +259,87 @@ impl Node {
     }
 }
 
-fn sweep_steps(
-    Sweep {
-        partition,
-        earlier,
-        deletes_after,
-    }: Sweep,
-    around: &Surroundings,
-) -> Vec<Step> {
-    let current = around.view.image.remote().log(partition);
-    let log: &RemoteLog = match around.broken {
-        Some(Broken::NoGarbageDelay) => current,
-        _ => &earlier,
+fn sweep_steps(sweep: Sweep, around: &Surroundings) -> Vec<Step> {
+    let (partition, remote) = (sweep.partition, around.view.image.remote());
+    let horizon = match around.broken {
+        Some(Broken::NoGarbageDelay) => remote.horizon(partition),
+        Some(Broken::PointsIgnored) => remote.log(partition).horizon(),
+        _ => sweep.horizon,
     };
-    let manifest = around.bucket.manifest(partition, log);
-    let is_garbage = log.garbage(manifest);
+    let Some(horizon) = horizon.filter(|_| !remote.log(partition).is_suspect) else {
+        return Vec::new();
+    };
+    let stored = (horizon.manifest).and_then(|name| around.bucket.objects.get(&(partition, name)));
+    let is_garbage = horizon.garbage(stored.and_then(Option::as_ref));
     let garbage = around
         .bucket
         .list(|path| path.0 == partition && is_garbage(path.1));
-    let is_stale = manifest.is_none() && log.manifest.is_some();
-    match garbage.is_empty() || is_stale || current.is_suspect || deletes_after.is_none() {
+    let is_stale = stored.is_none() && horizon.manifest.is_some();
+    match garbage.is_empty() || is_stale {
         true => Vec::new(),
-        false => vec![Step::AskClaim(deletes_after), Step::Delete(garbage)],
+        false => vec![Step::AskClaim(sweep.deletes_after), Step::Delete(garbage)],
     }
+}
+
+/// The point has the current manifests, since the logs here have no transactions.
+fn point_plan(previous: Option<Arc<RestorePoint>>, view: &View) -> Plan {
+    let (image, at) = (view.image.clone(), view.now.wall);
+    let logs = (image.remote().logs()).filter(|(id, _)| image.partition(*id).is_some());
+    let extents = logs.map(|(id, log)| {
+        let manifest = log.manifest.as_ref().map(|manifest| manifest.name);
+        (
+            id,
+            Extent {
+                manifest,
+                ..Extent::default()
+            },
+        )
+    });
+    let point = Arc::new(RestorePoint {
+        id: PointId {
+            version: image.version(),
+            at,
+        },
+        extents: Arc::new(extents.collect()),
+        image,
+    });
+    if previous.is_some_and(|previous| point.repeats(&previous)) {
+        return (Vec::new(), Outcome::Taken(None));
+    }
+    let steps = vec![
+        Step::AskClaim(None),
+        Step::PutPoint(point.clone()),
+        Step::CheckClaims,
+        Step::Commit(RemoteCommand::AddPoint(point.id)),
+    ];
+    (steps, Outcome::Taken(Some(point)))
+}
+
+fn kept_points(Surroundings { view, bucket, .. }: &Surroundings) -> KeptPoints {
+    let committed = view.image.remote().points.and_then(|points| points.latest);
+    let earlier = bucket
+        .points
+        .keys()
+        .copied()
+        .filter(|id| Some(*id) < committed);
+    KeptPoints {
+        ids: earlier.chain(committed).collect(),
+        latest: committed.and_then(|id| bucket.points.get(&id)).cloned(),
+    }
+}
+
+fn expiry_steps(oldest: PointId, bucket: &Bucket) -> Vec<Step> {
+    let point = bucket.points.get(&oldest).into_iter();
+    let extents = point.flat_map(|point| point.extents.iter());
+    let manifests = extents.filter_map(|(id, extent)| Some((*id, extent.manifest?)));
+    vec![
+        Step::AskClaim(None),
+        Step::DeletePointsBefore(oldest),
+        Step::Commit(RemoteCommand::KeepPoints {
+            oldest: oldest.version,
+            manifests: manifests.collect(),
+        }),
+    ]
 }
 
 /// The steps after a snapshot's claim.

@@ -2,7 +2,7 @@
 
 use klamm::engine::metadata::change::Change;
 use klamm::engine::metadata::remote::RemoteCommand;
-use klamm::engine::tier::{Chore, Failure, ObjectKind, Outcome};
+use klamm::engine::tier::{Chore, Failure, ObjectKind, Outcome, PointId};
 use klamm::model::TopicId;
 
 use super::bucket::Path;
@@ -126,6 +126,8 @@ impl World {
                 }
             }
             Step::PutSnapshot(name, image) => _ = self.bucket.snapshots.insert(name, image),
+            Step::PutPoint(point) => _ = self.bucket.points.insert(point.id, point),
+            Step::DeletePointsBefore(oldest) => self.delete_points_before(oldest),
             Step::Delete(paths) => paths.into_iter().for_each(|path| self.delete(path)),
             _ => unreachable!("{request:?} is no request"),
         }
@@ -157,8 +159,26 @@ impl World {
         Ok(())
     }
 
+    fn delete_points_before(&mut self, oldest: PointId) {
+        let image = self.clusters[ORIGINAL].metadata.latest().clone();
+        let is_kept = |id: &PointId| id.version >= oldest.version;
+        // A node with stale metadata may add an earlier point than the first that was committed.
+        let is_first = image
+            .remote()
+            .points
+            .is_some_and(|points| points.oldest == 0);
+        if !self.bucket.points.keys().all(is_kept) && !is_first {
+            let is_due = Some(self.now - oldest.at.0) >= self.keep_points_ms;
+            self.require(Invariant::PointsStay, is_due, &oldest);
+            self.events.insert("points expired");
+        }
+        self.bucket.points.retain(|id, _| is_kept(id));
+    }
+
     fn delete(&mut self, path: Path) {
         let image = self.clusters[ORIGINAL].metadata.latest().clone();
+        let is_in_point = self.bucket.is_in_point(&image, path);
+        self.require(Invariant::PointsStay, !is_in_point, &path);
         if image.partition(path.0).is_some() {
             let is_read = self.bucket.needed(&image).contains(&path)
                 || (self.bucket.needed_at.get(&path))

@@ -29,6 +29,8 @@ const SETTLE_MS: i64 = 12_000;
 pub struct World {
     pub rng: Rng,
     pub broken: Option<Broken>,
+    /// `None` as long as a node of an earlier release prevents restore points.
+    pub keep_points_ms: Option<i64>,
     pub now: i64,
     pub phase: Phase,
     /// The original, and perhaps its copy.
@@ -94,6 +96,7 @@ impl World {
         let mut world = World {
             rng: Rng::new(seed),
             broken,
+            keep_points_ms: [None, Some(400), Some(0)][seed as usize % 3],
             now: 1,
             phase: Phase::Faults,
             clusters: Vec::new(),
@@ -167,6 +170,7 @@ impl World {
             logs,
             config: &self.config,
             bucket: &self.bucket,
+            takes_points: self.keep_points_ms.is_some(),
             broken: self.broken,
             rng: &mut self.rng,
         };
@@ -193,6 +197,10 @@ impl World {
             delete_delay_ms: match self.broken {
                 Some(Broken::NoDeleteDelay) => 0,
                 _ => DELETE_DELAY_MS,
+            },
+            keep_points_ms: match self.broken {
+                Some(Broken::NoKeepingTime | Broken::NoDeleteDelay) => 0,
+                _ => self.keep_points_ms.unwrap_or(0),
             },
             scrub_interval_ms: 2000,
         };

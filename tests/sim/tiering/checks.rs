@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use klamm::engine::replica::Epochs;
-use klamm::engine::tier::{Location, Manifest, RemoteLog};
+use klamm::engine::tier::{Loan, Location, Manifest, ObjectName, RemoteLog};
 use klamm::model::{ClusterId, LeaderEpoch, Offset, Outcome};
 use klamm::record::BatchHeader;
 
@@ -259,10 +259,19 @@ impl World {
             manifest.end,
             Offset((manifest.start.0 + manifest.end.0) / 2),
         ] {
-            let restored =
-                manifest
-                    .clone()
-                    .restored(ClusterId("original".into()), PARTITION.topic_id, end);
+            let loan = Loan {
+                name: ObjectName::parse("0000000001-0-0000000000000000.manifest").unwrap(),
+                purpose: manifest.purpose,
+                cluster: ClusterId("original".into()),
+                topic: PARTITION.topic_id,
+                point: None,
+                manifests: Vec::new(),
+                offsets: manifest.start..end,
+                open_transactions: Vec::new(),
+                lost: Vec::new(),
+                last_timestamp: None,
+            };
+            let restored = loan.manifest([manifest.clone()]);
             require(
                 (restored.start, restored.end) == (manifest.start, end),
                 || format!("{restored:?} doesn't end at {end}"),

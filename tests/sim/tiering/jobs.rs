@@ -111,6 +111,7 @@ impl World {
             requested_at: Timestamp::NONE,
             now: self.now,
             retention_time: self.now,
+            erases: false,
         }
     }
 
@@ -269,7 +270,7 @@ impl World {
         let has_passed = |it: &ObjectName| match self.broken {
             Some(Broken::UncommittedIsGarbage) if it.sequence > remote.sequence => true,
             Some(Broken::OnlyOwnGarbage) if it.epoch != epoch => false,
-            _ => remote.has_passed(*it),
+            _ => (remote.horizon()).is_some_and(|horizon| horizon.has_passed(*it)),
         };
         let garbage = self
             .store

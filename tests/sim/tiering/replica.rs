@@ -162,6 +162,7 @@ impl Replica {
             end: self.log.end_offset(),
             bytes: self.log.size_bytes(),
             backlog_bytes: self.log.bytes_from(uploaded_to),
+            ..LocalLog::default()
         }
     }
 }

@@ -48,7 +48,8 @@ impl Store {
             |it: &&ObjectName| it.kind == ObjectKind::Manifest && it.sequence > saved.sequence;
         let rank = |it: &&ObjectName| (it.sequence, it.epoch, self.manifest(**it).unwrap().end);
         let stays = |it: &&ObjectName| {
-            !current.has_passed(**it) || self.read(self.manifest(**it).unwrap()).is_ok()
+            !(current.horizon()).is_some_and(|horizon| horizon.has_passed(**it))
+                || self.read(self.manifest(**it).unwrap()).is_ok()
         };
         match self
             .0

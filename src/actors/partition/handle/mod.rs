@@ -13,8 +13,8 @@ use tokio::time::timeout;
 use super::follower::{PartitionFollower, Pushed};
 use super::gate::{Delivery, Gate, Position};
 use super::leader::{
-    AppendMarker, AwaitAcknowledged, DeleteRecords, Deleted, FollowerReplied, PartitionLeader,
-    ReadStable, RestoreMarker, StableRead, Survey, SurveyLog,
+    AppendMarker, AwaitAcknowledged, DeleteRecords, Deleted, FindLogEnd, FollowerReplied,
+    PartitionLeader, ReadStable, RestoreMarker, StableRead, Survey, SurveyLog,
 };
 use super::log_leases::LogLease;
 use super::messages::{
@@ -30,6 +30,7 @@ use crate::peer::{PeerIdentity, Received, Session};
 use crate::replication::{FollowerReply, LinkEvent, PushMessage};
 use crate::status::{ActorStatus, Registration};
 use klamm_engine::supervision::{Asleep, Role};
+use klamm_engine::tier::LogEnd;
 use klamm_model::{ErrorCode, LogSummary, Offset, PartitionId, Refusal};
 use klamm_storage::log::{ActiveProducer, ReadPlan, TimestampedOffset};
 
@@ -210,6 +211,11 @@ impl PartitionHandle {
     /// Asks the leader.
     pub(crate) async fn survey(&self, ask: SurveyLog) -> Result<Survey, Refusal> {
         self.request(ask, RETRY_READ).await
+    }
+
+    /// Asks the leader.
+    pub(crate) async fn log_end(&self) -> Result<LogEnd, Refusal> {
+        self.request(FindLogEnd, RETRY_READ).await
     }
 
     /// Asks the leader.

@@ -144,7 +144,7 @@ impl PartitionLeader {
             }
             _ => self.check_serving(item.leader_epoch)?,
         }
-        self.check_room_for_backlog()?;
+        self.check_uploads_allow_writes()?;
         self.replica.admit(item.acks)?;
         let producer = item.batch.header().producer_id;
         let is_known = || {

@@ -59,7 +59,7 @@ pub(super) use locate::{NOTHING_FOUND, found_at};
 pub use recovery::RestoreMarker;
 pub use replicate::FollowerReplied;
 pub use transactions::{AppendMarker, MarkerRequest, TransactionVerifier};
-pub use uploads::{ReadStable, StableRead, Survey, SurveyLog};
+pub use uploads::{FindLogEnd, ReadStable, StableRead, Survey, SurveyLog};
 
 /// The actor.
 pub struct PartitionLeader {
@@ -274,8 +274,10 @@ impl LogActor for PartitionLeader {
     }
 
     fn retention_checked(&mut self, now: Timestamp) {
-        if self.keeper.tiering.is_on() && self.recovery.is_none() {
-            self.expire_backlog(now);
+        match self.recovery {
+            None if self.keeper.tiering.is_on() => self.expire_backlog(now),
+            None if self.keeper.tiering.awaits_backup() => self.hasten_backup(now),
+            _ => {}
         }
     }
 

@@ -207,15 +207,15 @@ fn lead_among(
             .unwrap(),
         ),
     };
+    let replica = handle.replica_context(ExitGuard::new(|| ()), CorruptionReporter::new(|_| ()));
     let keeper = LogKeeper::new(
         log,
-        Tiering::new(id, metadata.clone(), assignment.config.clone()),
+        Tiering::new(&replica, metadata.clone(), assignment.config.clone(), false),
         keep,
         SettledClock::new(Now::read()),
         workers,
         handle.status().clone(),
     );
-    let replica = handle.replica_context(ExitGuard::new(|| ()), CorruptionReporter::new(|_| ()));
     let leader = PartitionLeader::new(
         keeper,
         &assignment,

@@ -8,7 +8,7 @@ use crate::partition::log_epochs::LogEpochs;
 use crate::partition::planned_read::{AbortedTransactions, FirstBatch, PlannedRead};
 use klamm_engine::metadata::change::Change;
 use klamm_engine::metadata::remote::RemoteCommand;
-use klamm_engine::tier::LocalLog;
+use klamm_engine::tier::{LocalLog, LogEnd};
 use klamm_model::{ErrorCode, LeaderEpoch, Offset, Refusal, RetentionLimits, Timestamp};
 use klamm_remote::CHUNK_BYTES;
 
@@ -30,6 +30,11 @@ pub struct Survey {
     pub due_to: Option<Offset>,
 }
 
+/// Asks where the log ends, and has it synced up to there, since uploads wait for that.
+#[derive(Message)]
+#[rtype(result = "Result<LogEnd, Refusal>")]
+pub struct FindLogEnd;
+
 /// Plans the read of one chunk of stable records.
 #[derive(Clone, Copy, Message)]
 #[rtype(result = "Result<StableRead, Refusal>")]
@@ -50,7 +55,12 @@ pub struct StableRead {
 
 impl PartitionLeader {
     /// Only producers are refused. Another leader wouldn't help, since all replicas keep the same backlog.
-    pub(super) fn check_room_for_backlog(&self) -> Result<(), Refusal> {
+    pub(super) fn check_uploads_allow_writes(&self) -> Result<(), Refusal> {
+        if self.gauges.demands.refuses_writes() {
+            // With this code all clients send the batch again.
+            let message = "the topic is being deleted";
+            return Err(Refusal::new(ErrorCode::NotEnoughReplicas, message));
+        }
         match self.keeper.tiering.is_on() && self.gauges.is_backlog_full() {
             true => Err(Refusal::new(
                 ErrorCode::KafkaStorageError,
@@ -58,6 +68,13 @@ impl PartitionLeader {
             )),
             false => Ok(()),
         }
+    }
+
+    /// Makes the upload of the records due that retention is waiting for.
+    pub(super) fn hasten_backup(&self, now: Timestamp) {
+        let log = &self.keeper.log;
+        let expired = log.expired_to(log.retention(), now).ok().flatten();
+        self.gauges.set_expired_to(expired.unwrap_or_default());
     }
 
     /// Applies the topic's total retention to records that aren't uploaded. The replicas delete them once the metadata say so.
@@ -76,6 +93,9 @@ impl PartitionLeader {
             .tier
             .and_then(|it| log.expired_locally_to(it.local_retention, now).ok()?);
         self.gauges.set_expired_to(expired.unwrap_or_default());
+        if self.keeper.tiering.awaits_backup() {
+            return;
+        }
         let newest = remote
             .tier()
             .filter(|it| it.end > remote.deleted_to)
@@ -126,6 +146,26 @@ impl Handler<SurveyLog> for PartitionLeader {
             last_epoch: log.epoch_of(log.end_offset() + -1),
             agrees: !remote.diverges_from(&LogEpochs(log)),
             due_to: due_to.map(Option::unwrap_or_default),
+        })
+    }
+}
+
+impl Handler<FindLogEnd> for PartitionLeader {
+    type Result = Result<LogEnd, Refusal>;
+
+    fn handle(&mut self, _: FindLogEnd, context: &mut Self::Context) -> Self::Result {
+        self.keeper.start_sync(context);
+        let log = &self.keeper.log;
+        let producers = match log.last_stable_offset() < log.end_offset() {
+            true => log.active_producers(),
+            false => Vec::new(),
+        };
+        let open = producers
+            .iter()
+            .filter_map(|active| Some((active.producer.id, active.open_from?)));
+        Ok(LogEnd {
+            offset: log.end_offset(),
+            open_transactions: open.collect(),
         })
     }
 }

@@ -16,6 +16,16 @@ use klamm_security::audit::{ChangeEvent, Outcome, text};
 
 pub async fn answer(replicas: &Replicas, request: Request, session: &Session) -> Response {
     let deadline = Instant::now() + wait_time(request.timeout_ms);
+    // So that their uploads run side by side.
+    for topic in &request.topics {
+        if session.allows(Operation::Delete, Resource::topic(&topic.name)) {
+            for partition in &topic.partitions {
+                if let Ok(replica) = replicas.replica(&topic.name, partition.partition_index) {
+                    replicas.tiers.begin_saving(&replica, partition.offset);
+                }
+            }
+        }
+    }
     let mut topics = Vec::with_capacity(request.topics.len());
     for topic in request.topics {
         let mut partitions = Vec::with_capacity(topic.partitions.len());
@@ -58,7 +68,7 @@ async fn delete(
     });
     let mut audited = audited.saved().await;
     let log = log.inspect_err(|refusal| audited.finish(Outcome::Refused(refusal.code)))?;
-    let deleted = match log.delete_records(before).await {
+    let deleted = match log.delete_records(before, deadline).await {
         Ok(deleted) => deleted
             .everywhere(deadline)
             .await

@@ -1,27 +1,30 @@
-//! Restore: creates topics and settings from the bucket. Its caller may alter the cluster, and so could grant itself any right.
+//! Restore: RestoreBackup with the options that it had in 0.4.0.
 
-use serde_json::json;
-
-use crate::{Replicas, Session, with_error};
-use klamm_model::ErrorCode;
+use crate::{Replicas, Session};
+use klamm_model::Timestamp;
 use klamm_protocol::restore::{Request, Response};
-use klamm_security::audit::{ChangeEvent, text};
+use klamm_protocol::restore_backup;
 
 pub async fn answer(replicas: &Replicas, request: Request, session: &Session) -> Response {
-    let audited = session.guard.begin_changes(|| {
-        let [cluster, topic, new_name] = [&request.cluster_id, &request.topic, &request.new_name]
-            .map(|it| it.as_deref().map(text));
-        let details = json!({
-            "cluster": cluster, "topic": topic, "new_name": new_name, "until": request.until,
-        });
-        [ChangeEvent::new("restore", details)]
-    });
-    let mut audited = audited.saved().await;
-    let restored = replicas.tiers.restore(request).await;
-    audited.finish(
-        restored
-            .as_ref()
-            .map_or_else(|it| it.code, |_| ErrorCode::None),
-    );
-    restored.unwrap_or_else(|refusal| with_error!(Some(refusal), Response))
+    let request = restore_backup::Request {
+        cluster_id: request.cluster_id,
+        topic: request.topic,
+        new_name: request.new_name,
+        skipped_topics: request.skipped_topics,
+        at: Timestamp::NONE,
+        until: request.until,
+        keep_expired: request.keep_expired,
+        drop_expired: true,
+        ..Default::default()
+    };
+    let response = super::restore_backup::answer(replicas, request, session).await;
+    Response {
+        error_code: response.error_code,
+        error_message: response.error_message,
+        cluster_id: response.cluster_id,
+        topics: response.topics,
+        remaining_topics: response.remaining_topics,
+        warnings: response.warnings,
+        newest_timestamp: response.newest_timestamp,
+    }
 }

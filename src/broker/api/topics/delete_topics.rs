@@ -5,9 +5,11 @@
 
 use std::collections::HashMap;
 
-use crate::{Cluster, Session, change_partitions, with_error};
+use tokio::time::Instant;
+
+use crate::{Replicas, Session, change_partitions, wait_time, with_error};
 use klamm_engine::metadata::change::{Decided, Intent};
-use klamm_engine::metadata::delete_topics::TopicRef;
+use klamm_engine::metadata::delete_topics::{TopicRef, find};
 use klamm_engine::metadata::internal_topics::InternalTopic;
 use klamm_engine::metadata::{MetadataCommand, MetadataImage};
 use klamm_model::{ErrorCode, Operation, Refusal, Resource, TopicId};
@@ -16,7 +18,11 @@ use klamm_protocol::delete_topics::{DeletableTopicResult, DeleteTopicState, Requ
 /// First version with THROTTLING_QUOTA_EXCEEDED.
 const QUOTA_VERSION: i16 = 5;
 
-pub async fn answer(cluster: &Cluster, request: Request, session: &Session) -> Response {
+pub async fn answer(replicas: &Replicas, request: Request, session: &Session) -> Response {
+    let (cluster, deadline) = (
+        &*replicas.cluster,
+        Instant::now() + wait_time(request.timeout_ms),
+    );
     // The response needs the names of the topics, which a later image doesn't have.
     let image = cluster.image();
     let mut requested = distinct(request.topics);
@@ -30,10 +36,23 @@ pub async fn answer(cluster: &Cluster, request: Request, session: &Session) -> R
         }
         Ok(topic)
     });
-    let refs = refs.collect();
+    let mut refs = Vec::from_iter(refs);
+    let found = refs
+        .iter()
+        .flatten()
+        .filter_map(|topic| find(&image, topic).ok());
+    let saved = (replicas.tiers).prepare_deletion(found.map(|topic| topic.id).collect(), deadline);
+    let saved = saved.await.unwrap_or_else(|refusal| {
+        (refs.iter_mut().filter(|topic| topic.is_ok()))
+            .for_each(|topic| *topic = Err(refusal.clone()));
+        None
+    });
     let over_quota = session.over_quota(QUOTA_VERSION);
     let decided = change_partitions(cluster, session, over_quota, Intent::Apply, refs);
     let results = requested.into_iter().zip(decided.await);
+    if let Some(saved) = saved {
+        replicas.tiers.finish_deletion(saved).await;
+    }
     Response {
         responses: results
             .map(|(requested, decided)| result(&image, requested.topic, decided))

@@ -129,7 +129,7 @@ impl Metrics {
         all.extend(broker::traffic(&context.replicas));
         all.extend(broker::totals(&context.replicas));
         all.extend(integrity::series(context.replicas.integrity.totals()));
-        all.extend(remote::series(&context.replicas.tiers.describe(|_| true)));
+        all.extend(remote::series(&context.replicas.tiers));
         all.push(self.threads.series());
         all.extend(node::series(&context.registry));
         all.extend(node::services(&context.registry));

@@ -1,10 +1,11 @@
 //! Tiered topics and backups, for the partitions that this node leads.
 
 use super::series::{Labels, Series};
+use klamm_actors::tier::Tiers;
 use klamm_inspect::remote::by_topic;
-use klamm_protocol::describe_remote::Response;
 
-pub fn series(state: &Response) -> Vec<Series> {
+pub fn series(tiers: &Tiers) -> Vec<Series> {
+    let state = tiers.describe(|_| true);
     if !state.has_bucket && state.problems.is_empty() {
         return Vec::new();
     }
@@ -56,6 +57,11 @@ pub fn series(state: &Response) -> Vec<Series> {
             "klamm_backup_metadata_timestamp_seconds",
             "When the metadata were last backed up; 0 if never",
             state.metadata_saved_at.0 / 1000,
+        ),
+        Series::single(
+            "klamm_backup_point_delay_seconds",
+            "How long the active controller has been waiting to complete the next restore point",
+            tiers.point_delay().as_secs(),
         ),
     ]
 }

@@ -6,7 +6,7 @@ use std::fmt::Write;
 use super::*;
 use crate::metadata::remote::{RemoteCommand, Snapshot};
 use crate::metadata::voters::Voter;
-use crate::tier::{Claim, KeyId, Manifest, ObjectKind, ObjectName};
+use crate::tier::{Claim, KeyId, Loan, Manifest, ObjectKind, ObjectName, PointId, Purpose};
 use klamm_model::{
     DirectoryId, LeaderEpoch, Offset, PartitionId, QuotaEntity, QuotaKind, ScramMechanism,
     Timestamp, TokenKey,
@@ -252,7 +252,7 @@ fn quota_and_role_commands() -> Vec<Named> {
     ]
 }
 
-fn remote_commands() -> [(&'static str, RemoteCommand); 11] {
+fn remote_commands() -> [(&'static str, RemoteCommand); 16] {
     use RemoteCommand as C;
     let (broker, topic, epoch, at, key) = (
         BrokerId(1),
@@ -276,7 +276,19 @@ fn remote_commands() -> [(&'static str, RemoteCommand); 11] {
         complete_at: at,
         ..Manifest::default()
     };
-    let manifest = manifest.restored(ClusterId("c".into()), topic, Offset(9));
+    let loan = Loan {
+        name,
+        purpose: Purpose::Backup,
+        cluster: ClusterId("c".into()),
+        topic,
+        point: Some(PointId { version: 7, at }),
+        manifests: vec![name],
+        offsets: Offset::ZERO..Offset(9),
+        open_transactions: vec![(1, Offset(2))],
+        lost: vec![name],
+        last_timestamp: Some(at),
+    };
+    let manifest = loan.manifest([manifest]);
     let manifest = Some(manifest.summary(name).into());
     [
         (
@@ -310,8 +322,33 @@ fn remote_commands() -> [(&'static str, RemoteCommand); 11] {
             C::Restore {
                 partition,
                 manifest: None,
+                loan: None,
             },
         ),
+        (
+            "RestoreByLoan",
+            C::Restore {
+                partition,
+                manifest: None,
+                loan: Some(loan.into()),
+            },
+        ),
+        (
+            "NoteOffsets",
+            C::NoteOffsets {
+                topic,
+                offsets: vec![Offset(1)..Offset(9), Offset(0)..Offset(2)],
+            },
+        ),
+        (
+            "KeepPoints",
+            C::KeepPoints {
+                oldest: 7,
+                manifests: vec![(partition, name)],
+            },
+        ),
+        ("AddPoint", C::AddPoint(PointId { version: 7, at })),
+        ("SuspectBackup", C::SuspectBackup),
         ("Snapshot", C::Snapshot(Snapshot { name, at, key })),
         ("ForgetSnapshot", C::ForgetSnapshot),
         (

@@ -251,13 +251,24 @@ impl Log {
         now: Timestamp,
         map_bytes: usize,
     ) -> Result<Option<Compaction>, LogError> {
+        self.plan_compaction_below(self.end_offset, now, map_bytes)
+    }
+
+    /// Like [`Self::plan_compaction`], but no record from this offset on supersedes another.
+    pub fn plan_compaction_below(
+        &self,
+        upper: Offset,
+        now: Timestamp,
+        map_bytes: usize,
+    ) -> Result<Option<Compaction>, LogError> {
         let Some(config) = self.config.cleanup.compaction() else {
             return Ok(None);
         };
         if self.failure.is_some() {
             return Ok(None);
         }
-        let cleanable = self.cleanable_segments(config, now)?;
+        let mut cleanable = self.cleanable_segments(config, now)?;
+        cleanable.retain(|segment| segment.next <= upper);
         let Some(cleanable_to) = cleanable.back().map(|s| s.next) else {
             return Ok(None);
         };

@@ -1,18 +1,26 @@
 //! `klamm backup status`: what is in the bucket, and what a disaster would lose.
 
+use std::collections::BTreeSet;
+
 use serde::Serialize;
 
+use super::check_objects;
 use crate::connection::Bootstrap;
 use crate::error::CliError;
 use crate::output::{Output, Table, Text, age, counted, partitions, size, thousands};
-use klamm_inspect::remote::{RemoteStatus, RemoteTopic, by_topic};
+use klamm_inspect::remote::{PointStatus, RemoteStatus, RemoteTopic, by_topic};
+use klamm_inspect::units::exact_time;
 use klamm_model::Timestamp;
 
 /// Show what is in the bucket, and what a disaster would lose at this moment
 ///
-/// It exits with 3 if there are problems. Only the topics that this user may describe count.
+/// It has the brokers check that all objects exist, and exits with 3 if there are problems. Only the topics that this user
+/// may describe count.
 #[derive(Debug, clap::Args)]
 pub struct Args {
+    /// Don't check the objects, which takes a request to the store for each partition
+    #[arg(long)]
+    quick: bool,
     #[command(flatten)]
     bootstrap: Bootstrap,
     #[command(flatten)]
@@ -24,6 +32,10 @@ struct Report {
     backs_up: bool,
     metadata_saved_at: Option<Timestamp>,
     is_metadata_saved: bool,
+    /// `None` if the cluster takes no restore points, or the user may not describe it.
+    restore_point: Option<PointReport>,
+    are_objects_checked: bool,
+    /// What is yet to be uploaded.
     total: RemoteTopic,
     topics: Vec<RemoteTopic>,
     /// The partitions whose uploads have stopped at one.
@@ -33,8 +45,23 @@ struct Report {
     problems: Vec<String>,
 }
 
+#[derive(Serialize)]
+struct PointReport {
+    /// `None` if there is no point, or the latest has to be replaced.
+    time: Option<Timestamp>,
+    has_settings: bool,
+    /// How many offsets it lacks, if that is known.
+    lacking_offsets: Option<u64>,
+    /// What the next point is waiting for.
+    delay: Option<String>,
+}
+
 pub async fn run(args: Args) -> Result<(), CliError> {
     let admin = args.bootstrap.admin().await?;
+    let found = match args.quick {
+        true => None,
+        false => check_objects(&admin).await?,
+    };
     let mut status = RemoteStatus::gather(&admin, None).await?;
     if !status.has_bucket && status.problems.is_empty() {
         return Err(CliError::Negative(
@@ -50,6 +77,24 @@ pub async fn run(args: Args) -> Result<(), CliError> {
             partitions(all.len())
         ));
     }
+    let are_objects_checked = found.is_some();
+    let known = BTreeSet::from_iter(status.problems.clone());
+    (status.problems).extend(
+        found
+            .into_iter()
+            .flatten()
+            .filter(|problem| !known.contains(problem)),
+    );
+    let points = PointStatus::gather(&admin, &status.brokers, true).await;
+    let restore_point = points
+        .latest()
+        .filter(|_| points.are_taken())
+        .map(|state| PointReport {
+            time: points.time(),
+            has_settings: state.has_settings,
+            lacking_offsets: points.lacking_offsets(&status.partitions),
+            delay: state.delay.clone(),
+        });
     let blocked = status
         .partitions
         .iter()
@@ -58,6 +103,8 @@ pub async fn run(args: Args) -> Result<(), CliError> {
         backs_up: status.backs_up,
         metadata_saved_at: status.metadata_saved_at,
         is_metadata_saved: status.is_metadata_saved,
+        restore_point,
+        are_objects_checked,
         total: RemoteTopic::of("", &Vec::from_iter(&status.partitions)),
         topics: by_topic(&status.partitions),
         open_transactions: blocked
@@ -90,7 +137,22 @@ pub fn behind(topic: &RemoteTopic) -> String {
 
 fn text(report: &Report) -> Text {
     let mut text = Text::from(verdict(report));
-    if let Some(at) = report.metadata_saved_at.filter(|_| report.backs_up) {
+    if let Some(point) = &report.restore_point {
+        if let Some(time) = point.time {
+            let (time, age) = (exact_time(time), age((Timestamp::now() - time).max(0)));
+            let settings = if point.has_settings {
+                "has all"
+            } else {
+                "may lack"
+            };
+            text.push(format!(
+                "The latest restore point is {time}, {age} ago. It {settings} current topics and settings."
+            ));
+        }
+        if let Some(reason) = &point.delay {
+            text.push(format!("The next restore point is delayed: {reason}."));
+        }
+    } else if let Some(at) = report.metadata_saved_at.filter(|_| report.backs_up) {
         let state = if report.is_metadata_saved {
             "haven't changed since"
         } else {
@@ -113,6 +175,15 @@ fn text(report: &Report) -> Text {
             partitions(report.restoring_partitions)
         ));
     }
+    text.push(
+        match (report.are_objects_checked, report.problems.is_empty()) {
+            (true, true) => {
+                "All objects exist. Only `klamm backup verify` checks their contents.".into()
+            }
+            (true, false) => Text::default(),
+            (false, _) => "The objects weren't checked.".into(),
+        },
+    );
     let topics = Table::new(&report.topics)
         .left("TOPIC", |it| &it.name)
         .left("TIERED", |it| if it.is_tiered { "yes" } else { "no" })
@@ -126,39 +197,50 @@ fn text(report: &Report) -> Text {
     text
 }
 
-fn verdict(
-    Report {
-        total,
-        backs_up,
-        metadata_saved_at,
-        is_metadata_saved,
-        problems,
-        ..
-    }: &Report,
-) -> String {
-    let caveat = match (problems.is_empty(), is_metadata_saved) {
+fn verdict(report: &Report) -> String {
+    let (total, point) = (&report.total, report.restore_point.as_ref());
+    let has_settings = point.map_or(report.is_metadata_saved, |point| point.has_settings);
+    let caveat = match (report.problems.is_empty(), has_settings) {
         (false, _) => ", apart from the problems below",
         (true, false) => ", apart from any new topics",
         (true, true) => "",
     };
-    let period = String::from_iter(
-        total
-            .backlog_age_ms
-            .map(|it| format!(", from the last {}", age(it))),
-    );
-    match (backs_up, metadata_saved_at, total.backlog_offsets) {
-        (false, ..) => String::from(
-            "Backups are off, so the cluster can't be restored from its bucket: \
-             set remote.backup_key_file.",
-        ),
-        (_, None, _) => String::from(
-            "A disaster now could lose everything, since the current metadata aren't backed up.",
-        ),
-        (.., 0) => format!("A disaster now would lose no records{caveat}."),
-        (.., offsets) => format!(
-            "A disaster now would lose up to {} (about {}){period}{caveat}.",
-            counted(offsets, "record"),
-            size(total.backlog_bytes)
+    let period = |age_ms: i64| format!(", from the last {}", age(age_ms.max(0)));
+    let (offsets, details) = match point {
+        _ if !report.backs_up => {
+            return "Backups are off, so the cluster can't be restored from its bucket: set remote.backup_key_file.".into();
+        }
+        Some(PointReport { time: None, .. }) => {
+            return "A disaster now could lose everything, since there is no intact restore point yet.".into();
+        }
+        Some(PointReport {
+            time: Some(time),
+            lacking_offsets,
+            ..
+        }) => match lacking_offsets {
+            Some(offsets) => (*offsets, period(Timestamp::now() - *time)),
+            None => {
+                return format!(
+                    "A disaster now would lose what was written since the latest restore point{caveat}."
+                );
+            }
+        },
+        None if report.metadata_saved_at.is_none() => {
+            return "A disaster now could lose everything, since the current metadata aren't backed up.".into();
+        }
+        None => {
+            let period = total.backlog_age_ms.map(period).unwrap_or_default();
+            (
+                total.backlog_offsets,
+                format!(" (about {}){period}", size(total.backlog_bytes)),
+            )
+        }
+    };
+    match offsets {
+        0 => format!("A disaster now would lose no records{caveat}."),
+        _ => format!(
+            "A disaster now would lose up to {}{details}{caveat}.",
+            counted(offsets, "record")
         ),
     }
 }

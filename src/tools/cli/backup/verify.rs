@@ -1,6 +1,8 @@
 //! `klamm backup verify`: reads everything that a restore would, without a broker.
 
 use std::cell::Cell;
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use futures_util::{StreamExt, stream};
 use serde::Serialize;
@@ -8,22 +10,27 @@ use tokio::runtime::Handle;
 
 use super::PROGRESS_INTERVAL;
 use crate::error::CliError;
-use crate::output::{Output, Text, counted, inform, partitions, size};
+use crate::output::{Output, Text, counted, inform, partitions, size, warn};
 use crate::server::ConfigFile;
-use klamm_model::{ClusterId, PartitionId};
-use klamm_remote::{Archive, Backup, BucketError, Reader};
+use klamm_inspect::units;
+use klamm_model::{ClusterId, PartitionId, Timestamp};
+use klamm_remote::{Archive, Backup, BucketError, Depth, ObjectName, Reader};
 
 const PARTITIONS_AT_ONCE: usize = 8;
 
 /// Download and check everything that a restore needs
 ///
-/// It takes the bucket and the key from a broker's config, and needs no running broker. It exits with 3 if an object is
-/// missing or damaged.
+/// That is the latest restore point, and each partition's latest upload. It takes the bucket and the key from a broker's
+/// config, and needs no running broker. It exits with 3 if an object is missing or damaged, and leaves a note beside a damaged
+/// one, by which the brokers learn of it.
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// The ID of the cluster to verify [default: all in the bucket]
     #[arg(long, value_name = "ID", allow_hyphen_values = true)]
     cluster: Option<String>,
+    /// Check only the last restore point at or before this time
+    #[arg(long, value_name = "TIME", value_parser = units::time)]
+    at: Option<Timestamp>,
     #[command(flatten)]
     file: ConfigFile,
     #[command(flatten)]
@@ -35,7 +42,6 @@ struct Report {
     cluster: ClusterId,
     partitions: usize,
     bytes: u64,
-    /// The first of each partition.
     problems: Vec<String>,
 }
 
@@ -68,7 +74,7 @@ pub async fn run(args: Args) -> Result<(), CliError> {
         bytes: Cell::new(0),
     };
     let reports: Vec<_> = tokio::select! {
-        reports = stream::iter(clusters).then(|it| verifier.cluster(it)).collect() => reports,
+        reports = stream::iter(clusters).then(|it| verifier.cluster(it, args.at)).collect() => reports,
         () = verifier.show_progress() => unreachable!("it never ends"),
     };
     args.output.print(&reports, || {
@@ -91,55 +97,117 @@ impl Verifier {
         }
     }
 
-    async fn cluster(&self, cluster: ClusterId) -> Report {
-        let backup = match self.reader.archive.backup(cluster.clone()).await {
-            Ok(backup) => backup,
-            Err(error) => {
-                return Report {
-                    cluster,
-                    partitions: 0,
-                    bytes: 0,
-                    problems: vec![error.to_string()],
-                };
+    async fn cluster(&self, cluster: ClusterId, at: Option<Timestamp>) -> Report {
+        let (mut backups, mut problems) = (Vec::new(), Vec::new());
+        for backup in self.backups(&cluster, at).await {
+            match backup {
+                Ok(backup) => backups.push(backup),
+                Err(problem) => problems.push(problem),
             }
-        };
-        let all = backup
-            .image
-            .topics()
-            .flat_map(|topic| (0..topic.partitions.len() as i32).map(|it| topic.partition_id(it)));
-        let check = async |id| {
-            let error = match self.partition(&backup, id).await {
-                // A running cluster may just have replaced the manifest.
-                Err(BucketError::Missing(_)) => self.partition(&backup, id).await,
-                checked => checked,
-            };
-            Some(format!("{}: {}", backup.image.name_of(id)?, error.err()?))
-        };
-        let results: Vec<_> = stream::iter(all)
-            .map(&check)
-            .buffered(PARTITIONS_AT_ONCE)
-            .collect()
-            .await;
+        }
+        let all = BTreeSet::from_iter(
+            backups
+                .iter()
+                .flat_map(|backup| backup.image.partition_ids()),
+        );
+        let checks = stream::iter(&all).map(|id| self.partition(&backups, *id));
+        problems.extend(checks.buffered(PARTITIONS_AT_ONCE).concat().await);
         Report {
             cluster,
-            partitions: results.len(),
+            partitions: all.len(),
             bytes: self.bytes.take(),
-            problems: results.into_iter().flatten().collect(),
+            problems,
         }
     }
 
-    async fn partition(&self, backup: &Backup, id: PartitionId) -> Result<(), BucketError> {
-        let Some(partition) = backup.partition(&self.reader, id).await? else {
-            return Ok(());
-        };
-        let mut next = partition.manifest.start;
-        while next < partition.manifest.end {
-            let excerpt = partition.read_once(next).await?;
-            excerpt.parse()?;
-            self.bytes.update(|it| it + excerpt.batches.len() as u64);
-            next = excerpt.offsets.end;
+    /// The point at this time, or else the last snapshot and the latest point.
+    async fn backups(
+        &self,
+        cluster: &ClusterId,
+        at: Option<Timestamp>,
+    ) -> Vec<Result<Backup, String>> {
+        let archive = &self.reader.archive;
+        if let Some(at) = at {
+            let point = archive.point_at(cluster, at).await;
+            return vec![point.map_err(|error| error.to_string())];
         }
-        Ok(())
+        let snapshot = archive.snapshot(cluster).await;
+        let takes_points =
+            (snapshot.as_ref()).is_ok_and(|backup| backup.image.remote().points.is_some());
+        let point = match archive.latest_point(cluster, snapshot.as_ref().ok()).await {
+            Ok(None) if takes_points => Some(Err("no restore point is complete yet".into())),
+            point => point.map_err(|error| error.to_string()).transpose(),
+        };
+        [snapshot.map_err(|error| error.to_string())]
+            .into_iter()
+            .chain(point)
+            .collect()
+    }
+
+    /// Returns its problems. An object that several backups have is read once.
+    async fn partition(&self, backups: &[Backup], id: PartitionId) -> Vec<String> {
+        let (mut intact, mut problems) = (BTreeSet::new(), BTreeSet::new());
+        for backup in backups {
+            let Some(name) = backup.image.partition(id).and(backup.image.name_of(id)) else {
+                continue;
+            };
+            let mut errors = self.find_damage(backup, id, &mut intact).await;
+            // A running cluster may just have replaced the manifest.
+            if errors
+                .iter()
+                .any(|error| matches!(error, BucketError::Missing(_)))
+            {
+                errors = self.find_damage(backup, id, &mut intact).await;
+            }
+            for error in errors {
+                if let Err(failure) = self.reader.archive.note_damage(&error).await {
+                    warn(&format!(
+                        "the brokers won't learn of the damage in {name}: {failure}"
+                    ));
+                }
+                problems.insert(format!("{name}: {error}"));
+            }
+        }
+        problems.into_iter().collect()
+    }
+
+    /// Skips the objects that are known to be intact, and adds to them.
+    async fn find_damage(
+        &self,
+        backup: &Backup,
+        id: PartitionId,
+        intact: &mut BTreeSet<ObjectName>,
+    ) -> Vec<BucketError> {
+        let found = async {
+            let listing = self
+                .reader
+                .archive
+                .partition(&backup.cluster, id)
+                .list()
+                .await?;
+            let Some(mut partition) = backup.partition(&self.reader, id, &listing).await? else {
+                return Ok(Vec::new());
+            };
+            let has_notes = listing.has_notes();
+            let manifest = Arc::make_mut(&mut partition.manifest);
+            manifest
+                .objects
+                .retain(|object| !intact.contains(&object.name));
+            let progress = |bytes| self.bytes.update(|read| read + bytes);
+            let damage = partition
+                .find_damage(Depth::Read, Some(listing), &progress)
+                .await?;
+            intact.extend(partition.manifest.objects.iter().map(|object| object.name));
+            damage
+                .iter()
+                .for_each(|(object, _)| _ = intact.remove(&object.name));
+            let errors = Vec::from_iter(damage.into_iter().map(|(_, error)| error));
+            if has_notes {
+                partition.clear_notes(&errors).await?;
+            }
+            Ok(errors)
+        };
+        found.await.unwrap_or_else(|error| vec![error])
     }
 }
 

@@ -173,6 +173,26 @@ pub fn restore(asker: &mut Asker, _: &World) {
     asker.ask::<api::restore::Api>("", Default::default());
 }
 
+pub fn describe_backup(asker: &mut Asker, _: &World) {
+    asker.ask::<api::describe_backup::Api>("", Default::default());
+}
+
+pub fn list_restore_points(asker: &mut Asker, _: &World) {
+    asker.ask::<api::list_restore_points::Api>("", Default::default());
+}
+
+pub fn check_backup(asker: &mut Asker, _: &World) {
+    asker.ask::<api::check_backup::Api>("", Default::default());
+}
+
+pub fn erase_backup(asker: &mut Asker, _: &World) {
+    asker.ask::<api::erase_backup::Api>("", Default::default());
+}
+
+pub fn restore_backup(asker: &mut Asker, _: &World) {
+    asker.ask::<api::restore_backup::Api>("", Default::default());
+}
+
 pub fn verify_log(asker: &mut Asker, _: &World) {
     asker.ask::<api::verify_log::Api>("", Default::default());
 }
