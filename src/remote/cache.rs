@@ -128,10 +128,22 @@ impl<V: Clone + Send + Sync + 'static> Cache<V> {
             || unread.map(|it| it.bytes).sum::<u64>() < self.capacity / 2
     }
 
-    /// The reader has all of it, so it may go first.
+    /// The reader has all of it. It stays for another reader only while the cache is nearly empty, so that a single reader
+    /// doesn't fill the cache.
     pub fn finish(&self, key: &Key) {
-        if let Some(entry) = lock(&self.entries).by_key.get_mut(key) {
+        let mut entries = lock(&self.entries);
+        if let Some(entry) = entries.by_key.get_mut(key) {
             entry.is_finished = true;
+        }
+        while entries.bytes > self.capacity / 4 {
+            let finished = (entries.by_key.iter()).filter(|(other, entry)| {
+                *other != key && entry.is_finished && entry.slot.initialized()
+            });
+            let Some((oldest, _)) = finished.min_by_key(|(_, entry)| entry.used_at) else {
+                break;
+            };
+            let oldest = oldest.clone();
+            entries.remove(&oldest);
         }
     }
 

@@ -18,7 +18,7 @@ use crate::{Folder, Result};
 /// The size of a download, unless a batch is larger.
 pub const CHUNK_BYTES: usize = 2 << 20;
 /// An object ends with the chunk that reaches this size. One request writes it, so no multipart upload is ever left behind.
-pub const OBJECT_BYTES: usize = 32 << 20;
+pub const OBJECT_BYTES: usize = 16 << 20;
 /// How much of an object's last chunk is read back.
 const SAMPLE_BYTES: usize = 64;
 

@@ -21,7 +21,7 @@ use klamm_remote::{CHUNK_BYTES, OBJECT_BYTES, ObjectBuilder};
 /// How many objects of the full size a node has in memory.
 const OBJECTS_IN_MEMORY: usize = 3;
 /// After this many, a partition commits and lets the others have their turns.
-const OBJECTS_PER_COMMIT: usize = 8;
+const OBJECTS_PER_COMMIT: usize = 16;
 
 /// For all uploads of a node.
 pub struct UploadLimits {
