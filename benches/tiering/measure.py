@@ -13,7 +13,7 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from statistics import median
 from threading import Thread
-from typing import Any
+from typing import IO, Any
 
 from store import BUCKET, Store
 
@@ -29,9 +29,9 @@ def klamm(words: str) -> str:
 
 
 @contextmanager
-def running(words: str, **settings: str) -> Iterator[int]:
+def running(words: str, log: IO[str] | None = None, **settings: str) -> Iterator[int]:
     variables = {f"KLAMM__{key.upper()}": value for key, value in settings.items()}
-    with subprocess.Popen([KLAMM, *words.split()], env=os.environ | variables, stdout=subprocess.DEVNULL) as process:
+    with subprocess.Popen([KLAMM, *words.split()], env=os.environ | variables, stdout=subprocess.DEVNULL, stderr=log) as process:
         try:
             yield process.pid
             assert process.poll() is None, f"{words} has ended early"
@@ -58,7 +58,7 @@ def free_addresses(count: int) -> list[str]:
 
 
 @contextmanager
-def cluster(name: str, **more: str) -> Iterator[int]:
+def cluster(name: str, log: IO[str] | None = None, **more: str) -> Iterator[int]:
     """Three nodes. It yields the process of the first."""
     addresses = free_addresses(6)
     os.environ["KLAMM_BOOTSTRAP"] = addresses[3]
@@ -66,6 +66,7 @@ def cluster(name: str, **more: str) -> Iterator[int]:
         nodes = [
             running(
                 "server",
+                log,
                 node__id=str(number + 1),
                 node__data_dir=str(WORK / name / str(number)),
                 cluster__nodes=",".join(f"{it + 1}@{addresses[it]}" for it in range(3)),
@@ -154,6 +155,38 @@ def measure_restore(kind: str, configs: str) -> None:
         assert klamm("consume many -o json").count("\n") == partitions * 100
 
 
+def measure_points() -> None:
+    """Commits wait at most for as long as the controller holds them back, which it logs."""
+    STORE.objects.clear()
+    partitions, log = int(10_000 * SCALE), WORK / "points.log"
+    os.environ["RUST_LOG"] = "error,klamm_actors::tier::points=debug"
+    settings = {"remote__backup_key_file": str(WORK / "key"), "remote__upload_interval_ms": "2000"}
+    with log.open("a") as file, cluster("points", file, **settings):
+        for number in range(10):
+            klamm(f"topic create many-{number} -r 1 -p {partitions // 10}")
+        klamm("topic create small --replicas 1")
+        subprocess.run([KLAMM, "produce", "small", "--transaction"], input=b"first\n", check=True, capture_output=True)
+        for number in range(10):
+            klamm(f"{writing(f'many-{number}', partitions * 100)} --partitions {partitions // 10} --batch-records 1")
+        row(f"The first point with {partitions:,} partitions, s", f"{seconds_for('backup now'):.1f}")
+
+        def holds_ms() -> list[float]:
+            return [float(it) / 1000 for it in re.findall(r"held commits for (\d+) µs", log.read_text())]
+
+        def after_points(count: int) -> int:
+            wanted = len(holds_ms()) + count
+            until(lambda: len(holds_ms()) >= wanted)
+            return STORE.requests
+
+        settled = after_points(5)
+        row("Requests for ten points of that cluster while it is idle", after_points(10) - settled)
+        earlier = len(holds_ms())
+        report = klamm(f"perf latency --topic small --rate 500 --records {int(15_000 * SCALE)} -o json")
+        holds = holds_ms()[earlier:]
+        row(f"Commits are held for each of {len(holds)} points, ms", f"{median(holds):.1f} ({min(holds):.1f} to {max(holds):.1f})")
+        row("p99 of small writes meanwhile, ms", int(re.findall(r'"p99_us": (\d+)', report)[0]) / 1000)
+
+
 def main() -> None:
     os.environ["RUST_LOG"] = "error"
     Thread(target=STORE.serve_in_background, daemon=True).start()
@@ -162,6 +195,7 @@ def main() -> None:
         measure_tiering(process)
     measure_restore("tiered", TIERED)
     measure_restore("local", "")
+    measure_points()
 
 
 if __name__ == "__main__":

@@ -24,6 +24,11 @@ pub struct Backup {
     pub point: Option<(PointId, Arc<Extents>)>,
 }
 
+/// Formats a point's time with its milliseconds, as `--at` needs it.
+pub fn exact_time(time: Timestamp) -> String {
+    jiff::Timestamp::from_millisecond(time.0).map_or(time.to_string(), |time| format!("{time:.3}"))
+}
+
 impl Archive {
     /// The clusters that have a snapshot or a restore point here.
     pub async fn clusters(&self) -> Result<Vec<ClusterId>> {
@@ -48,15 +53,24 @@ impl Archive {
         self.points(cluster).read_backup(cluster, id.name()).await
     }
 
-    /// Reads the last restore point that isn't after this time.
-    pub async fn point_at(&self, cluster: &ClusterId, time: Timestamp) -> Result<Backup> {
-        let ids = self.point_ids(cluster).await?;
-        match ids.iter().rfind(|id| id.at <= time) {
-            Some(id) => self.point(cluster, *id).await,
-            None => Err(BucketError::Missing(format!(
-                "a restore point of cluster {cluster} at or before that time"
-            ))),
-        }
+    /// The restore point with the last time that isn't after this one, or why there is none.
+    pub async fn point_at(
+        &self,
+        cluster: &ClusterId,
+        time: Timestamp,
+    ) -> Result<std::result::Result<PointId, String>> {
+        let mut ids = self.point_ids(cluster).await?;
+        // A clock may have gone back between two points.
+        ids.sort_by_key(|id| id.at);
+        let found = ids.iter().rfind(|id| id.at <= time).copied();
+        Ok(found.ok_or_else(|| match ids.first() {
+            Some(first) => format!(
+                "cluster {cluster} has no restore point at or before {}: its oldest is {}",
+                exact_time(time),
+                exact_time(first.at)
+            ),
+            None => format!("cluster {cluster} has no restore points"),
+        }))
     }
 
     /// Reads the latest snapshot of one of the [`Self::clusters`].
@@ -119,6 +133,18 @@ impl Backup {
     pub fn into_point(self) -> Option<RestorePoint> {
         let (image, (id, extents)) = (self.image, self.point?);
         Some(RestorePoint { id, image, extents })
+    }
+
+    /// Fails if the point has more of a partition than was uploaded, as with `remote.log.copy.disable`.
+    pub fn check_extent(&self, id: PartitionId, uploaded_to: Offset) -> Result<()> {
+        let extent = (self.point.as_ref()).and_then(|(_, extents)| extents.get(&id));
+        match extent.map(|extent| (uploaded_to.max(extent.offsets.start), extent.offsets.end)) {
+            Some((first, end)) if first < end => Err(BucketError::Missing(format!(
+                "the upload of the restore point's offsets {first} to {}",
+                end + -1
+            ))),
+            _ => Ok(()),
+        }
     }
 
     /// A partition as of its manifest in the point, or else of its latest one. `None` if it never had one.

@@ -43,6 +43,10 @@ pub struct Offer {
     pub summary: Option<ManifestSummary>,
     /// What is wanted, and can't be had.
     pub gaps: Vec<Gap>,
+    /// Whether the bucket has a manifest of the original.
+    pub has_original: bool,
+    /// Whether it has records with later timestamps than were wished for.
+    pub is_cut: bool,
 }
 
 /// Offsets that a restored partition lacks.
@@ -53,7 +57,8 @@ pub struct Gap {
     reason: String,
 }
 
-const NOT_UPLOADED: &str = "they were never uploaded";
+const NOT_UPLOADED: &str =
+    "an outage of the store or an open transaction has kept them from being uploaded";
 
 struct Lender<'a> {
     reader: &'a Reader,
@@ -68,17 +73,28 @@ impl Backup {
     pub async fn offer(&self, reader: &Reader, wish: Wish<'_>) -> Result<Offer> {
         let (id, log) = (wish.partition, self.image.remote().log(wish.partition));
         let listing = reader.archive.partition(&self.cluster, id).list().await?;
-        let (original, reason) = match self.partition(reader, id, &listing).await {
+        // The manifest may come from the cache.
+        let original = (self.partition(reader, id, &listing).await).and_then(|original| {
+            let lists = original
+                .iter()
+                .map(|found| found.check_listing(Offset(i64::MAX), &listing));
+            lists.collect::<Result<()>>().map(|()| original)
+        });
+        let (original, reason) = match original {
             Ok(original) => (original, None),
             Err(error @ BucketError::Unavailable(_)) => return Err(error),
             Err(error) => (self.earlier(reader, id, &listing).await?, Some(error)),
         };
+        let has_original = original.is_some();
         let mut loan = self.loan(&wish, original.as_ref());
         let uploaded = loan.offsets.clone();
         let extent = (self.point.as_ref()).and_then(|(_, extents)| extents.get(&id));
         let wanted = match (extent, wish.offsets) {
             (Some(extent), _) => Some(extent.offsets.clone()),
-            (None, Wanted::Exactly(offsets)) => Some(offsets),
+            (None, Wanted::Exactly(offsets)) => {
+                // Retention may have gone on since.
+                Some(uploaded.start.clamp(offsets.start, offsets.end)..offsets.end)
+            }
             (None, Wanted::Uploaded) if reason.is_none() => {
                 Some(uploaded.start.max(log.deleted_to)..uploaded.end.max(log.deleted_to))
             }
@@ -108,11 +124,17 @@ impl Backup {
                 },
             });
         }
+        // It must not depend on the original for longer than it has borrowed objects.
+        if lender.loan.offsets.is_empty() {
+            (lender.loan.manifests, lender.originals) = (Vec::new(), Vec::new());
+        }
         let summary = lender.partition().manifest.summary(lender.loan.name);
         Ok(Offer {
             loan: lender.loan,
             summary: (end > Offset::ZERO).then_some(summary),
             gaps,
+            has_original,
+            is_cut,
         })
     }
 
@@ -127,6 +149,9 @@ impl Backup {
         let damaged = (self.point.as_ref()).and_then(|(_, extents)| extents.get(&id)?.manifest);
         let is_earlier = |name: &ObjectName| damaged.is_none_or(|damaged| *name < damaged);
         for name in listing.manifests().rev().filter(is_earlier) {
+            if listing.check(name, None).is_err() {
+                continue;
+            }
             if let Some(found) = unless_damaged(reader.open(&self.cluster, id, name).await)? {
                 return Ok(Some(found));
             }
@@ -151,7 +176,7 @@ impl Backup {
             purpose: wish.purpose,
             cluster: self.cluster.clone(),
             topic: id.topic_id,
-            point: self.point_id(),
+            restore: None,
             manifests: Vec::from_iter(name),
             offsets: original.map_or(Offset::ZERO..Offset::ZERO, |original| {
                 original.manifest.start..original.manifest.end
@@ -159,13 +184,13 @@ impl Backup {
             open_transactions: Vec::new(),
             lost: Vec::new(),
             last_timestamp: None,
+            gaps: Vec::new(),
         };
         // The original may itself have nothing but a loan.
         match name.and_then(|name| self.image.remote().log(id).loan_for(name)) {
             Some(earlier) => Loan {
                 name: loan.name,
                 purpose: loan.purpose,
-                point: loan.point,
                 ..Loan::clone(earlier)
             },
             None => loan,
@@ -211,10 +236,8 @@ impl<'a> Lender<'a> {
         let newest = self.loan.manifests.first().copied();
         let is_earlier = |name: &ObjectName| newest.is_none_or(|newest| *name < newest);
         let mut earlier = Vec::from_iter(listing.manifests().filter(is_earlier));
-        let mut start = self.loan.offsets.start;
-        if let Some(first) = self.originals.first() {
-            start = start.min(first.start);
-        }
+        let mut start =
+            (self.originals.first()).map_or(self.loan.offsets.start, |first| first.start);
         while let Some((name, manifest)) = self.take_reaching(start, &mut earlier).await? {
             if manifest.start < manifest.end.min(start) {
                 start = manifest.start;
@@ -222,7 +245,7 @@ impl<'a> Lender<'a> {
                 self.originals.push(manifest);
             }
         }
-        self.loan.offsets.start = start;
+        self.loan.offsets.start = self.loan.offsets.start.min(start);
         Ok(())
     }
 

@@ -27,7 +27,7 @@ mod spare_buffers;
 mod tests;
 
 pub use archive::{Archive, Folder, Garbage, new_name};
-pub use backup::Backup;
+pub use backup::{Backup, exact_time};
 pub use damage::Depth;
 pub use data_object::{CHUNK_BYTES, OBJECT_BYTES, ObjectBuilder};
 pub use klamm_bucket::{BucketError, Result};

@@ -42,7 +42,7 @@ impl Listing {
             (Some(&size), Some(bytes)) if size != bytes => {
                 format!("it has {size} bytes instead of {bytes}")
             }
-            _ if self.noted.contains(&name) => "`klamm backup verify` has found it damaged".into(),
+            _ if self.noted.contains(&name) => "a check has found it damaged".into(),
             _ => return Ok(()),
         };
         Err(self.folder.damaged(name, reason))

@@ -27,7 +27,7 @@ fn the_status_notices_what_verify_finds_and_the_next_backup_repairs_it() {
     ];
     topics.iter().for_each(|topic| topic.write_recent(0..10));
     original.run("backup now");
-    for damage in [Damage::MissingFile, Damage::FlippedBit] {
+    for damage in [Damage::MissingFile, Damage::LostTail, Damage::FlippedBit] {
         let [events, orders] = &topics;
         let kinds = [(None, ".metadata"), (None, ".point")].into_iter();
         let in_topics = [(events, ".data"), (orders, ".data"), (orders, ".manifest")];
@@ -125,6 +125,12 @@ fn a_partial_restore_has_all_other_records_and_names_each_gap() {
         Topic::of(&restored, name).write_recent(50..60);
         assert_eq!(restored.run(&format!("consume {name} -f %o")), expected);
     }
+    restored
+        .try_run("cluster restore")
+        .expect(1, "was restored with --partial");
+    restored
+        .try_run("cluster restore --partial")
+        .expect(0, "with 4 gaps");
     let cluster = restored.back_up().cluster;
     restored.run(&format!(
         "topic restore events --as again --cluster {cluster}"

@@ -9,7 +9,7 @@ use klamm::protocol::{restore_backup, start_backup};
 use klamm_harness::raw_cluster::RawCluster;
 
 use crate::brokers::{Brokers, HOURLY, ONE_POINT};
-use crate::bucket::Bucket;
+use crate::bucket::{Bucket, KEY_FILE, name_of};
 use crate::poll;
 use crate::topic::*;
 
@@ -240,4 +240,85 @@ fn a_look_at_the_groups_of_a_new_cluster_does_not_prevent_its_restore() {
         restored.run("consume orders --group shop --max 1 -f %o"),
         "3\n"
     );
+}
+
+#[test]
+fn a_restore_is_repeated_only_with_the_options_that_it_had() {
+    let bucket = Bucket::new();
+    let mut original = bucket.start_with_backups(1, &[]);
+    original.create("orders", "").write(0..10, old);
+    original.run("backup now");
+    original.kill_all();
+
+    let restored = bucket.start_with_backups(1, &[]);
+    let first = "cluster restore --until 2019-01-01T00:00:00Z";
+    restored
+        .try_run(first)
+        .expect(0, "all its records are after --until");
+    restored.run(first);
+    for options in [
+        "",
+        "--latest",
+        "--until 2021-01-01T00:00:00Z",
+        "--include-removed",
+    ] {
+        let repeated = restored.try_run(&format!("cluster restore {options}"));
+        repeated.expect(1, "was restored with --cluster");
+    }
+}
+
+#[test]
+fn a_backup_ends_only_when_the_loss_of_its_point_would_be_noticed() {
+    let bucket = Bucket::new();
+    let mut brokers = bucket.start_with_backups(1, &[HOURLY]);
+    brokers.create("orders", "");
+    brokers.run("backup now");
+    let mut producer = brokers.producer("slow");
+    brokers.run("backup now");
+    producer.write(&["orders"], "late");
+    std::thread::scope(|scope| {
+        scope.spawn(|| brokers.run("backup now"));
+        poll(
+            || brokers.run("backup status"),
+            |text| text.contains("has an open transaction."),
+        );
+        producer.end(Commit);
+    });
+    brokers.kill_all();
+    let point = bucket.files_ending(".point").pop().unwrap();
+    fs::remove_file(&point).unwrap();
+    bucket.verify().expect(3, name_of(&point));
+}
+
+#[test]
+fn attempts_that_keep_failing_do_not_stop_retention() {
+    let bucket = Bucket::new();
+    let mut brokers = bucket.start_with_backups(1, &[]);
+    let node = brokers.join().0;
+    poll(|| brokers.refusal_of_tiering(), Option::is_none);
+    brokers.create("elsewhere", &format!("--replicas {node}"));
+    let events = brokers.create_tiered("events", "--replicas 1");
+    brokers.node(node).unset(KEY_FILE);
+    brokers.node(node).kill_and_restart();
+    delay_point(
+        &brokers,
+        &format!("broker {node}: it has no remote.backup_key_file"),
+    );
+    events.write_cold(0..10);
+    brokers.run("topic alter events -c retention.ms=1d");
+    events.await_offset(START, 10);
+}
+
+#[test]
+fn a_point_with_records_whose_uploads_are_turned_off_is_not_called_intact() {
+    let bucket = Bucket::new();
+    let brokers = bucket.start_with_backups(1, &[]);
+    let options = "-c remote.storage.enable=true -c remote.log.copy.disable=true";
+    brokers.create("events", options).write_recent(0..10);
+    poll(
+        || bucket.verify().text,
+        |text| text.contains("offsets 0 to 9"),
+    );
+    (brokers.try_run(&format!("topic restore events --as copy --at {}", now())))
+        .expect(1, "lacks offsets 0 to 9");
 }

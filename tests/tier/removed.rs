@@ -69,9 +69,11 @@ fn a_topic_that_was_deleted_during_an_outage_is_restored_only_as_a_part() {
     orders.write_objects(0..10);
     bucket.while_down(|| {
         orders.write(10..20, old);
-        brokers.run("topic delete orders");
+        brokers.await_problem("uploads are waiting for the bucket");
+        (brokers.try_run("topic delete orders"))
+            .expect(0, "up to 10 records of orders can't be restored");
     });
-    let gap = "orders-0 lacks offsets 10 to 19: they were never uploaded";
+    let gap = "orders-0 lacks offsets 10 to 19: an outage of the store";
     brokers.try_run("topic restore orders").expect(1, gap);
     brokers
         .try_run("topic restore orders --partial")
@@ -145,6 +147,7 @@ fn erasing_leaves_nothing_that_the_cluster_has_removed() {
         brokers.run("consume people")
     };
     poll(replace, |text| !text.contains("old"));
+    brokers.run("topic alter people -c cleanup.policy=delete");
     brokers.run("topic delete gone");
     for name in ["events", "orders"] {
         brokers.run(&format!(
@@ -163,6 +166,9 @@ fn erasing_leaves_nothing_that_the_cluster_has_removed() {
     brokers.run("backup erase --execute");
     assert_eq!(found(), [false, false, false, false, true]);
     assert!(!brokers.run("backup list").contains(&first.time));
+    brokers
+        .try_run("topic restore gone")
+        .expect(1, "no backup of");
     events.assert_has(15..20);
     brokers.kill_all();
     bucket.verify().expect(0, "intact");

@@ -83,3 +83,19 @@ fn an_earlier_state_is_restored_under_another_name() {
         .try_run("topic restore unknown")
         .expect(1, "no backup of \"unknown\"");
 }
+
+#[test]
+fn an_emptied_partition_needs_nothing_of_its_original() {
+    let bucket = Bucket::new();
+    let mut brokers = bucket.start_with_backups(1, &[]);
+    let original = brokers.create_tiered("events", "");
+    original.write_objects(0..10);
+    brokers.run("topic delete-records events --before end --execute");
+    brokers.run("topic delete events");
+    brokers.run("topic restore events");
+    (bucket.objects(&original, "").iter()).for_each(|object| fs::remove_file(object).unwrap());
+    brokers.node(1).kill_and_restart();
+    let topic = Topic::of(&brokers, "events");
+    topic.write_cold(10..20);
+    topic.assert_has(10..20);
+}

@@ -13,32 +13,23 @@ use actix::prelude::*;
 use futures_util::future::LocalBoxFuture;
 use tokio::sync::oneshot;
 
-use super::cut::Progress;
-use super::errands::Answered;
+use super::board::Activity;
 use super::job::Job;
-use super::status::Activity;
 use super::{Result, Tiers};
 use crate::partition::PartitionHandle;
 use crate::status::State;
 use klamm_engine::metadata::MetadataImage;
-use klamm_engine::supervision::Role;
-use klamm_engine::tier::{
-    Archiving, Chore, Cut, Failure, LogEnd, Obstacle, Outcome, Policy, Task, View, Work,
-    is_backed_up,
-};
+use klamm_engine::tier::{Archiving, Chore, Failure, Outcome, Policy, Task, View, Work};
 use klamm_model::{ErrorCode, Now, PartitionId, Refusal, Timestamp, Uptime, lock};
 
 /// With very many partitions, the pause between scans is this many times as long as a scan.
 const PAUSE_FACTOR: u32 = 100;
 
-/// How many extents one answer has.
-const EXTENTS_PER_PAGE: usize = 5_000;
-
 type Running = LocalBoxFuture<'static, Result<Outcome>>;
 
 pub struct Archiver {
-    tiers: Arc<Tiers>,
-    core: Archiving<oneshot::Sender<Result<()>>>,
+    pub(super) tiers: Arc<Tiers>,
+    pub(super) core: Archiving<oneshot::Sender<Result<()>>>,
     tick: Duration,
     /// When the earliest timer for the core's deadline fires.
     alarm: Uptime,
@@ -60,27 +51,6 @@ pub struct Add(pub Chore);
 #[derive(Message)]
 #[rtype(result = "Result<(), Refusal>")]
 pub struct Erase(pub PartitionId);
-
-/// Reserves the logs that this node leads, for the cut with this number.
-#[derive(Message)]
-#[rtype(result = "Answered<()>")]
-pub struct BeginCut(pub u64);
-
-/// The ends of some of those logs.
-#[derive(Message)]
-#[rtype(result = "()")]
-pub struct Noted {
-    pub number: u64,
-    pub ends: Vec<(PartitionId, LogEnd)>,
-}
-
-/// As in [`Step::Collect`](super::cut::Step::Collect).
-#[derive(Message)]
-#[rtype(result = "Answered<Progress>")]
-pub struct CollectCut {
-    pub number: u64,
-    pub skip: usize,
-}
 
 /// A snapshot of this image is committed.
 #[derive(Message)]
@@ -127,7 +97,7 @@ impl Archiver {
         Err("its actor stopped")
     }
 
-    fn view(&self) -> View {
+    pub(super) fn view(&self) -> View {
         View {
             image: self.tiers.image(),
             controller: self.tiers.node.controller.active_broker(),
@@ -166,7 +136,7 @@ impl Archiver {
     }
 
     /// Starts whatever is due, and sets the alarm.
-    fn proceed(&mut self, context: &mut Context<Self>) {
+    pub(super) fn proceed(&mut self, context: &mut Context<Self>) {
         let view = self.view();
         while let Some((chore, work)) = self.core.start(&view) {
             let running = self.carry_out(work, &view).into_actor(self);
@@ -254,7 +224,11 @@ impl Archiver {
     }
 
     /// `None` unless this node leads the partition.
-    fn led(&mut self, id: PartitionId, view: &View) -> Option<(PartitionHandle, Policy)> {
+    pub(super) fn led(
+        &mut self,
+        id: PartitionId,
+        view: &View,
+    ) -> Option<(PartitionHandle, Policy)> {
         let (image, directory) = (&view.image, self.tiers.node.partitions.current());
         let is_leader = image.partition(id)?.leader == self.tiers.node.controller.node;
         let replica = directory.by_id(&id).filter(|_| is_leader)?.clone();
@@ -283,23 +257,6 @@ impl Archiver {
             };
             run(job).await
         }))
-    }
-
-    /// Takes a partition's manifest for the cut, or else has it uploaded.
-    fn settle(&mut self, cut: &mut Cut, id: PartitionId, view: &View) -> Result<(), Obstacle> {
-        let (replica, policy) = self.led(id, view).ok_or(Obstacle::Deposed)?;
-        let gauges = replica.gauges();
-        let local = gauges.local_log(view.image.remote().log(id).end());
-        let settled = cut.settle(id, &view.image, &policy, &local);
-        match (settled, cut.end_of(id)) {
-            (Ok(()), _) => gauges.demands.release(),
-            (Err(Obstacle::Uploading), Some(end)) => {
-                gauges.demands.want_uploaded(end);
-                self.core.add(Chore::Transfer(id));
-            }
-            _ => {}
-        }
-        settled
     }
 
     fn task(
@@ -362,75 +319,6 @@ impl Handler<Erase> for Archiver {
         });
         let refusal = Refusal::new(ErrorCode::NotLeaderOrFollower, "its leader has changed");
         Box::pin(async { Ok(job.ok_or(refusal)?.await?) })
-    }
-}
-
-impl Handler<BeginCut> for Archiver {
-    type Result = Answered<()>;
-
-    fn handle(&mut self, BeginCut(number): BeginCut, _: &mut Context<Self>) -> Self::Result {
-        let (image, directory) = (self.tiers.image(), self.tiers.node.partitions.current());
-        let (node, mut cut) = (
-            self.tiers.node.controller.node,
-            Cut::new(number, Uptime::now()),
-        );
-        for topic in image
-            .topics()
-            .filter(|topic| is_backed_up(topic.name.as_str()))
-        {
-            let partitions = topic.partitions.numbered();
-            for (index, partition) in partitions.filter(|(_, partition)| partition.leader == node) {
-                let (id, epoch) = (topic.partition_id(index), partition.leader_epoch);
-                let replica = directory.by_id(&id).filter(|replica| {
-                    replica.role() == Some(Role::Leader) && replica.gauges().epoch() == epoch
-                });
-                let replica =
-                    replica.ok_or_else(|| format!("{}-{index} is offline", topic.name))?;
-                let remote = image.remote().log(id);
-                let local = replica.gauges().local_log(remote.end());
-                if local.end < remote.end() {
-                    return Err(format!("{}-{index} {}", topic.name, Obstacle::Restoring));
-                }
-                replica.gauges().demands.reserve(local.stable_end);
-                cut.add(id, epoch, remote.log_start(local.start));
-            }
-        }
-        self.core.cut = Some(cut);
-        Ok(())
-    }
-}
-
-impl Handler<Noted> for Archiver {
-    type Result = ();
-
-    fn handle(&mut self, Noted { number, ends }: Noted, _: &mut Context<Self>) {
-        self.tiers.archiver.status().message_handled();
-        if let Some(cut) = self.core.cut.as_mut().filter(|cut| cut.number == number) {
-            ends.into_iter().for_each(|(id, end)| cut.note(id, end));
-        }
-    }
-}
-
-impl Handler<CollectCut> for Archiver {
-    type Result = Answered<Progress>;
-
-    fn handle(&mut self, ask: CollectCut, context: &mut Context<Self>) -> Self::Result {
-        let cut = self.core.cut.take_if(|cut| cut.number == ask.number);
-        let (mut cut, view) = (cut.ok_or("it has given up its uploads")?, self.view());
-        let pending = cut.pending(view.now.uptime).into_iter();
-        let obstacles = Vec::from_iter(
-            pending.filter_map(|id| Some((self.settle(&mut cut, id, &view).err()?, id))),
-        );
-        let progress = match obstacles.iter().max() {
-            Some(&(obstacle, id)) => Progress::Pending(id, obstacle, obstacles.len()),
-            None => {
-                let page = cut.uploaded().iter().skip(ask.skip).take(EXTENTS_PER_PAGE);
-                Progress::Uploaded(page.map(|(id, extent)| (*id, extent.clone())).collect())
-            }
-        };
-        self.core.cut = Some(cut);
-        self.proceed(context);
-        Ok(progress)
     }
 }
 

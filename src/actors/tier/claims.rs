@@ -58,7 +58,7 @@ impl Tiers {
         match archive.claims(&self.node.cluster, marker).await {
             Err(BucketError::Missing(path)) => Err(TierError::Foreign(format!(
                 "remote.url isn't the cluster's bucket, since it lacks {path}; \
-                 to continue without what was in the bucket, create that object"
+                 correct the URL or mount the directory; if the bucket is lost, create that object to continue without it"
             ))),
             listed => Ok(listed?),
         }

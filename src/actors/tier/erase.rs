@@ -3,6 +3,7 @@
 use super::Result;
 use super::download::committed_copies;
 use super::job::Job;
+use crate::partition::SurveyLog;
 use klamm_engine::tier::{DataObject, Manifest, ObjectKind, Policy, Purpose};
 use klamm_model::{ErrorCode, Offset};
 use klamm_remote::{ObjectBuilder, RemotePartition};
@@ -16,7 +17,15 @@ impl Job<'_> {
         if self.remote.is_suspect || !summary.origins.is_empty() {
             return Err(super::storage_error("it is being repaired or restored").into());
         }
-        if summary.purpose == Purpose::Backup && self.policy.config.cleanup_policy.compacts() {
+        let (epoch, copy_lag) = (self.epoch, None);
+        let was_compacted = summary.purpose == Purpose::Backup
+            && (self.policy.config.cleanup_policy.compacts()
+                || self
+                    .replica
+                    .survey(SurveyLog { epoch, copy_lag })
+                    .await?
+                    .was_compacted);
+        if was_compacted {
             let policy = &Policy {
                 erases: true,
                 ..self.policy.clone()

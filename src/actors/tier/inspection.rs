@@ -2,7 +2,7 @@
 //!
 //! The broker that is asked takes a page of partitions, and their leaders do the work.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,14 +11,14 @@ use futures_util::{StreamExt, stream};
 use serde::{Deserialize, Serialize};
 
 use super::archiver::{Add, Erase};
+use super::board::Activity;
 use super::errands::{Answered, Errand};
-use super::status::Activity;
 use super::{Result, TierError, Tiers, invalid, storage_error};
-use klamm_engine::metadata::MetadataImage;
 use klamm_engine::metadata::remote::RemoteCommand;
 use klamm_engine::tier::{Chore, ObjectName, PointId, RestorePoint, Sweep};
-use klamm_model::{BrokerId, ErrorCode, Offset, PartitionId, Refusal};
+use klamm_model::{BrokerId, ErrorCode, Offset, PartitionId, Refusal, TopicId};
 use klamm_protocol::peer::Kind;
+use klamm_remote::BucketError;
 
 const PARTITIONS_PER_PAGE: usize = 2_000;
 const PARTITIONS_AT_ONCE: usize = 32;
@@ -64,11 +64,12 @@ impl Errand for Inspect {
             tiers.check_registered()?;
             // In a foreign bucket, all objects would seem to be missing.
             (tiers.check_bucket().await).map_err(|error| error.to_string())?;
+            let borrowed = &BTreeSet::from_iter(tiers.image().restore_sources());
             let inspections = stream::iter(self.partitions).map(|(id, in_point)| async move {
                 let problem = match self.pass {
                     Pass::Check => tiers.check(id, in_point).await.err(),
                     Pass::Rewrite => tiers.rewrite(id).await.err().map(reason),
-                    Pass::Delete => tiers.delete_now(id).await.err().map(reason),
+                    Pass::Delete => tiers.delete_now(id, borrowed).await.err().map(reason),
                 };
                 Some(format!("{}: {}", tiers.image().name_of(id)?, problem?))
             });
@@ -155,6 +156,16 @@ impl Tiers {
         id: PartitionId,
         in_point: Option<(PointId, ObjectName)>,
     ) -> Answered<()> {
+        let latest = self
+            .image()
+            .remote()
+            .log(id)
+            .manifest
+            .as_ref()
+            .map(|manifest| manifest.name);
+        for name in BTreeSet::from_iter(latest.into_iter().chain(in_point.map(|(_, name)| name))) {
+            self.probe(id, name).await.map_err(reason)?;
+        }
         let sweep = Sweep {
             partition: id,
             horizon: None,
@@ -185,6 +196,20 @@ impl Tiers {
         })
     }
 
+    /// A listing can't tell whether a manifest is whole, and the cache hides its damage. So this reads it, and leaves a note.
+    async fn probe(&self, id: PartitionId, manifest: ObjectName) -> Result<()> {
+        let archive = &self.reader()?.archive;
+        match archive
+            .partition(&self.node.cluster, id)
+            .read_manifest(manifest)
+            .await
+        {
+            Err(error @ BucketError::Unavailable(_)) => Err(error.into()),
+            Err(error) => Ok(archive.note_damage(&error).await?),
+            Ok(_) => Ok(()),
+        }
+    }
+
     async fn rewrite(&self, id: PartitionId) -> Result<()> {
         let mut attempts = 0..REWRITE_ATTEMPTS;
         loop {
@@ -198,10 +223,10 @@ impl Tiers {
         }
     }
 
-    async fn delete_now(&self, id: PartitionId) -> Result<()> {
+    async fn delete_now(&self, id: PartitionId, borrowed: &BTreeSet<TopicId>) -> Result<()> {
         let image = self.image();
         let (log, horizon) = (image.remote().log(id), image.remote().horizon(id));
-        if log.is_suspect || is_borrowed(&image, id) {
+        if log.is_suspect || borrowed.contains(&id.topic_id) {
             return Err(storage_error("a repair or a restore still needs its objects").into());
         }
         let sweep = Sweep {
@@ -214,23 +239,23 @@ impl Tiers {
 
     /// Lets all points but the latest expire, and purges the topics that it lacks. Returns those that have to stay.
     async fn erase_history(&self) -> Result<Vec<String>> {
+        // This node's metadata may lack the point that the operator has just taken.
+        self.node.controller.current_image().await?;
         let latest = self.check_metadata().await?;
         let latest = latest.ok_or_else(|| invalid("there is no restore point to keep"))?;
         self.expire_points(latest.id).await?;
         let (image, mut problems) = (self.node.controller.current_image().await?, Vec::new());
         let deleted = image.remote().deleted.values();
         for deleted in deleted.filter(|deleted| deleted.version <= latest.id.version) {
-            match deleted
-                .topic
-                .partition_ids()
-                .any(|id| is_borrowed(&image, id))
-            {
-                true => problems.push(format!(
-                    "a restore still needs the objects of the deleted topic {}",
-                    deleted.topic.name
-                )),
-                false => _ = self.purge(deleted.topic.id).await?,
+            let (topic, name) = (deleted.topic.id, &deleted.topic.name);
+            if image.restore_sources().any(|source| source == topic) {
+                problems.push(format!(
+                    "a restore still needs the objects of the deleted topic {name}"
+                ));
+                continue;
             }
+            self.purge(topic).await?;
+            self.commit(RemoteCommand::Forget { topic }).await?;
         }
         Ok(problems)
     }
@@ -238,8 +263,4 @@ impl Tiers {
 
 fn reason(error: TierError) -> String {
     Refusal::from(error).message
-}
-
-fn is_borrowed(image: &MetadataImage, id: PartitionId) -> bool {
-    image.restore_sources().any(|topic| topic == id.topic_id)
 }

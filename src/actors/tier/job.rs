@@ -3,7 +3,7 @@
 use futures_util::future::try_join_all;
 
 use super::archiver::Retrying;
-use super::status::Activity;
+use super::board::Activity;
 use super::{Result, TierError, Tiers};
 use crate::partition::PartitionHandle;
 use klamm_engine::metadata::remote::RemoteCommand;

@@ -18,9 +18,10 @@
 //! | `inspection`, `erase` | check and erase objects for an operator |
 //! | `errands` | requests to the archivers of other nodes |
 //! | `restore` | creates topics from a backup |
-//! | `status` | what operators see |
+//! | `board`, `status` | what operators see |
 
 mod archiver;
+mod board;
 mod claims;
 mod cut;
 mod download;
@@ -56,6 +57,7 @@ use crate::service::{OnFailure, Services};
 use crate::status::{ActorStatus, Kind};
 use crate::transactions::TransactionCore;
 use archiver::{Archiver, StartBackup};
+use board::Board;
 use klamm_config::Remote;
 use klamm_engine::metadata::change::Change;
 use klamm_engine::metadata::remote::RemoteCommand;
@@ -64,11 +66,10 @@ use klamm_engine::tier::{Failure, Home, ObjectName, Settings};
 use klamm_model::{ClusterId, ErrorCode, PartitionId, Refusal};
 use klamm_platform::platform;
 use klamm_remote::{Archive, BucketError, Reader, RemotePartition};
-use status::Board;
 use upload::UploadLimits;
 
 pub use inspection::{Inspected, Pass};
-pub use saving::SavedTopics;
+pub use saving::{SavedTopics, still_uploading};
 pub use tiered_log::{PendingDownload, TieredLog};
 
 const MAILBOX_CAPACITY: usize = 256;
@@ -123,9 +124,9 @@ enum TierError {
     /// The bucket isn't the cluster's, or not only.
     #[error("{0}")]
     Foreign(String),
-    /// The store answers, but doesn't let this node write.
-    #[error("{0}; with read-only credentials, the node can only restore")]
-    ReadOnly(BucketError),
+    /// The store answers, but this node can't write or must not.
+    #[error("{0}")]
+    ReadOnly(String),
     /// A restore point has to wait, for this reason.
     #[error("{0}")]
     Delayed(String),

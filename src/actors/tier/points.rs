@@ -30,6 +30,20 @@ struct Attempt<'a> {
     leaders: BTreeSet<BrokerId>,
 }
 
+/// Why an attempt has failed.
+struct Setback {
+    error: TierError,
+    /// Whether a longer hold may help.
+    is_hold: bool,
+}
+
+impl From<TierError> for Setback {
+    fn from(error: TierError) -> Setback {
+        let is_hold = false;
+        Setback { error, is_hold }
+    }
+}
+
 fn delayed(image: &MetadataImage, id: PartitionId, reason: impl ToString) -> String {
     let name = image.name_of(id).map(|name| name.to_string());
     format!("{} {}", name.unwrap_or_default(), reason.to_string())
@@ -43,20 +57,19 @@ impl Tiers {
     ) -> Result<Option<Arc<RestorePoint>>> {
         self.board.begin_point();
         let before = self.node.controller.current_image().await?;
-        let attempt = Attempt::of(self, &before)?;
-        let version = before.version();
-        attempt.take_step(Step::Prepare { version }).await?;
-        let mut noted = attempt.note_ends(HOLDS_MS[0]).await;
-        if noted.is_err() {
-            noted = attempt.note_ends(HOLDS_MS[1]).await;
-        }
-        let (at, image) = (noted?, self.node.controller.current_image().await?);
-        check_same_leaders(&before, &image)?;
-        let version = image.version();
-        let point = RestorePoint {
-            id: PointId { version, at },
-            extents: Arc::new(attempt.await_uploads(&image).await?),
-            image,
+        let mut holds = HOLDS_MS.into_iter().peekable();
+        let point = loop {
+            // Each has its own number, so that a late step of one can't disturb the next.
+            let attempt = Attempt::of(self, &before)?;
+            match attempt.cut(&before, holds.next().unwrap_or(0)).await {
+                Ok(point) => break point,
+                Err(Setback { error, is_hold }) => {
+                    _ = attempt.take_step(Step::Abandon).await;
+                    if !is_hold || holds.peek().is_none() {
+                        return Err(error);
+                    }
+                }
+            }
         };
         if previous.is_some_and(|previous| point.repeats(&previous)) {
             return Ok(None);
@@ -181,14 +194,18 @@ impl Tiers {
     }
 }
 
-/// A node's answers count only if nobody else has led its partitions meanwhile.
-fn check_same_leaders(before: &MetadataImage, after: &MetadataImage) -> Result<()> {
+/// A node's answers count only if nobody else has led its partitions meanwhile, and the point must not have a change
+/// from after its time.
+fn check_unchanged(before: &MetadataImage, after: &MetadataImage) -> Result<()> {
     let epoch =
         |image: &MetadataImage, id| image.partition(id).map(|partition| partition.leader_epoch);
     let mut ids = after.partition_ids();
     match ids.find(|id| epoch(before, *id) != epoch(after, *id)) {
         Some(id) => Err(TierError::Delayed(delayed(after, id, "has a new leader"))),
-        None => Ok(()),
+        None if before.restores_like(after) => Ok(()),
+        None => Err(TierError::Delayed(
+            "a topic or a setting has just changed".into(),
+        )),
     }
 }
 
@@ -207,6 +224,25 @@ impl Attempt<'_> {
             tiers,
             number: fastrand::u64(..),
             leaders,
+        })
+    }
+
+    async fn cut(&self, before: &MetadataImage, hold_ms: i64) -> Result<RestorePoint, Setback> {
+        let version = before.version();
+        self.take_step(Step::Prepare { version }).await?;
+        let at = self.note_ends(hold_ms).await;
+        let at = at.map_err(|error| Setback {
+            error,
+            is_hold: true,
+        })?;
+        let image = self.tiers.node.controller.current_image().await;
+        let image = image.map_err(TierError::from)?;
+        check_unchanged(before, &image)?;
+        let version = image.version();
+        Ok(RestorePoint {
+            id: PointId { version, at },
+            extents: Arc::new(self.await_uploads(&image).await?),
+            image,
         })
     }
 
@@ -229,7 +265,10 @@ impl Attempt<'_> {
             Ok(at)
         };
         let (noted, released) = (noted.await, self.take_step(Step::Release).await);
-        log::debug!("a restore point has held commits for {:?}", began.elapsed());
+        log::debug!(
+            "a restore point has held commits for {} µs",
+            began.elapsed().as_micros()
+        );
         noted.and_then(|at| released.map(|()| at))
     }
 

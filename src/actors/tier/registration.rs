@@ -8,7 +8,7 @@ use futures_util::future::{LocalBoxFuture, ready};
 use serde::{Deserialize, Serialize};
 
 use super::errands::{Answered, Errand};
-use super::{Result, TierError, Tiers, storage_error};
+use super::{Result, TierError, Tiers};
 use klamm_engine::metadata::VERSION_OF_TIERING;
 use klamm_engine::metadata::remote::RemoteCommand;
 use klamm_engine::tier::Standing;
@@ -55,12 +55,11 @@ impl Tiers {
         let answers = self.ask_all(&others, AskStanding).await;
         if !standing.is_original(&Vec::from_iter(answers.into_iter().flatten())) {
             let paths = Vec::from_iter(homes.iter().map(|home| format!("{cluster}/{home}")));
-            return Err(storage_error(format!(
+            return Err(TierError::ReadOnly(format!(
                 "the data directory is a copy or was moved, so the original cluster may still use the bucket; \
                  if that is stopped for good, delete {}",
                 paths.join(" and ")
-            ))
-            .into());
+            )));
         }
         archive.replace_homes(cluster, &homes, home).await?;
         *lock(&self.board.standing) = Standing::AtHome;
@@ -120,7 +119,9 @@ impl Tiers {
         }
         let marker = match archive.write_marker(cluster).await {
             Err(error) if archive.homes(cluster).await.is_ok() => {
-                return Err(TierError::ReadOnly(error));
+                return Err(TierError::ReadOnly(format!(
+                    "{error}; with read-only credentials, the node can only restore"
+                )));
             }
             written => written?,
         };

@@ -11,14 +11,14 @@ use tokio::time::{Instant, sleep};
 
 use super::archiver::Add;
 use super::errands::{Answered, Errand};
-use super::{Result, Tiers};
+use super::{Result, Tiers, storage_error};
 use crate::partition::PartitionHandle;
 use crate::status::State;
 use klamm_engine::metadata::VERSION_OF_RESTORE_POINTS;
 use klamm_engine::metadata::internal_topics::InternalTopic;
 use klamm_engine::metadata::remote::RemoteCommand;
 use klamm_engine::tier::{Backlog, Chore, SAVE_GRACE_MS, Uploads};
-use klamm_model::{Backoff, BrokerId, ErrorCode, Offset, PartitionId, Refusal, TopicId};
+use klamm_model::{Backoff, BrokerId, Offset, PartitionId, Refusal, TopicId};
 use klamm_protocol::peer::Kind;
 
 const POLLS: Backoff = Backoff::new(Duration::from_millis(5), Duration::from_millis(100));
@@ -37,12 +37,14 @@ pub struct Save {
     refusal_ms: Option<i64>,
 }
 
-/// Topics that are uploaded as far as possible, and refuse writes for a moment.
+/// Topics that are uploaded as far as possible.
 pub struct SavedTopics {
+    /// Those whose uploads have taken too long.
+    pub late: BTreeSet<TopicId>,
     topics: Vec<TopicId>,
-    backlogs: Backlogs,
-    /// No write was accepted from their reports until this time.
-    valid_until: Instant,
+    pub(super) backlogs: Backlogs,
+    /// When the leaders were last asked.
+    asked_at: Instant,
 }
 
 impl Errand for Save {
@@ -72,10 +74,10 @@ impl Errand for Save {
     }
 }
 
-fn timed_out() -> Refusal {
-    Refusal::new(
-        ErrorCode::RequestTimedOut,
-        "the records are still being uploaded to the bucket, so nothing was deleted: try again",
+/// Not REQUEST_TIMED_OUT, by which librdkafka understands that the deletion is under way.
+pub fn still_uploading() -> Refusal {
+    storage_error(
+        "the records are still being uploaded to the bucket, so they weren't deleted: try again",
     )
 }
 
@@ -156,7 +158,7 @@ impl Tiers {
                 break;
             }
             if Instant::now() > deadline.max(began + WAIT_MIN) {
-                return Err(timed_out());
+                return Err(still_uploading());
             }
             sleep(polls.next_delay()).await;
         }
@@ -184,20 +186,19 @@ impl Tiers {
         self.on_own_thread(async move |tiers| {
             // Most records are uploaded while the topics are still in use.
             let (began, refusal) = (Instant::now(), Some(REFUSAL_MS));
-            tiers.save(&topics, None, began..deadline).await?;
-            let (backlogs, reported_at) = tiers.save(&topics, refusal, began..deadline).await?;
-            Ok(Some(SavedTopics {
-                topics,
-                backlogs,
-                valid_until: reported_at + Duration::from_millis(REFUSAL_MS as u64),
-            }))
+            let late = tiers.save(&topics, None, began..deadline).await.late;
+            topics.retain(|id| !late.contains(id));
+            let deadline = deadline.max(Instant::now() + Duration::from_millis(REFUSAL_MS as u64));
+            let mut saved = tiers.save(&topics, refusal, began..deadline).await;
+            saved.late.extend(late);
+            Ok(Some(saved))
         })
         .await
     }
 
     /// Notes the last offsets of the topics that are deleted now, and lets the others accept writes again.
     pub async fn finish_deletion(self: &Arc<Self>, saved: SavedTopics) {
-        let is_in_time = Instant::now() < saved.valid_until;
+        let is_in_time = saved.asked_at.elapsed() < Duration::from_millis(REFUSAL_MS as u64);
         let finished = self.on_own_thread(async move |tiers| {
             let (image, mut survivors) = (tiers.image(), saved.topics.clone());
             survivors.retain(|id| image.topic(*id).is_some());
@@ -225,13 +226,13 @@ impl Tiers {
         }
     }
 
-    /// Waits for the uploads of what the leaders have now. Returns their reports, and when they were last asked.
+    /// Waits for the uploads of what the leaders have now.
     pub(super) async fn save(
         &self,
         topics: &[TopicId],
         refusal_ms: Option<i64>,
         period: Range<Instant>,
-    ) -> Result<(Backlogs, Instant)> {
+    ) -> SavedTopics {
         let (mut goals, mut polls) = (Backlogs::new(), POLLS);
         loop {
             let asked_at = Instant::now();
@@ -247,27 +248,23 @@ impl Tiers {
                 None => waited_ms < SAVE_GRACE_MS,
             };
             let existing = topics.iter().filter_map(|id| image.topic(*id));
-            if !existing
-                .flat_map(|topic| topic.partition_ids())
-                .any(is_awaited)
-            {
+            let awaited = existing.filter(|topic| topic.partition_ids().any(is_awaited));
+            let late = BTreeSet::from_iter(awaited.map(|topic| topic.id));
+            if late.is_empty() || asked_at > period.end {
                 goals.retain(|id, _| backlogs.contains_key(id));
-                return Ok((goals, asked_at));
-            }
-            if asked_at > period.end {
-                self.report_backlogs(topics, refusal_ms.map(|_| 0)).await;
-                return Err(timed_out().into());
+                return SavedTopics {
+                    late,
+                    topics: topics.to_vec(),
+                    backlogs: goals,
+                    asked_at,
+                };
             }
             sleep(polls.next_delay()).await;
         }
     }
 
     /// Leaves out the partitions whose leaders don't answer.
-    pub(super) async fn report_backlogs(
-        &self,
-        topics: &[TopicId],
-        refusal_ms: Option<i64>,
-    ) -> Backlogs {
+    async fn report_backlogs(&self, topics: &[TopicId], refusal_ms: Option<i64>) -> Backlogs {
         let image = self.image();
         let existing = topics.iter().filter_map(|id| image.topic(*id));
         let partitions = existing.flat_map(|topic| topic.partitions.numbered());

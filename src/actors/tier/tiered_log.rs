@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures_util::future::{FutureExt, LocalBoxFuture};
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::status::Activity;
+use super::board::Activity;
 use super::{Result, Tiers};
 use crate::partition::{
     DeleteRecords, Deleted, EpochEnd, FindEpochEnd, FindOffset, PartitionHandle, Read, ReadFrom,

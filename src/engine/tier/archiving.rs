@@ -115,7 +115,7 @@ pub enum Failure {
     Unavailable,
     /// The bucket isn't the cluster's, or another history of the cluster has written to it.
     Foreign,
-    /// The store lets this node read, but not write.
+    /// This node may read the bucket, but not write to it.
     ReadOnly,
     /// Only this chore has a problem.
     Own,
@@ -199,7 +199,12 @@ impl<Waiter> Archiving<Waiter> {
 
     /// What has become of the last [request](Self::request_backup), if this node is the active controller.
     pub fn point_request(&self) -> PointRequest {
-        self.points.requested()
+        match self.points.requested() {
+            PointRequest::Served(id) if self.snapshots.named_point() < Some(id) => {
+                PointRequest::Begun
+            }
+            request => request,
+        }
     }
 
     /// The point that a restore would take, if this node is the active controller and knows of no damage to it.
@@ -284,7 +289,10 @@ impl<Waiter> Archiving<Waiter> {
                 self.points.listed(kept.clone(), now);
                 self.agenda.add(Chore::Point);
             }
-            (_, Ok(Outcome::Taken(point))) => self.points.taken(point.clone(), now),
+            (_, Ok(Outcome::Taken(point))) => {
+                self.points.taken(point.clone(), now);
+                self.agenda.add(Chore::Snapshot);
+            }
             _ => {}
         }
         match (chore, outcome) {

@@ -20,8 +20,8 @@ pub struct Loan {
     pub cluster: ClusterId,
     /// Its id there.
     pub topic: TopicId,
-    /// `None` if its latest uploads are restored.
-    pub point: Option<PointId>,
+    /// `None` if a single topic was restored.
+    pub restore: Option<ClusterRestore>,
     /// The newest first. Each further manifest adds earlier records.
     pub manifests: Vec<ObjectName>,
     /// The new partition's start and end.
@@ -32,6 +32,21 @@ pub struct Loan {
     pub lost: Vec<ObjectName>,
     /// The largest timestamp in what is left of the last object, if that is known.
     pub last_timestamp: Option<Timestamp>,
+    /// What a partial restore has reported, so that repeating it reports the same.
+    pub gaps: Vec<String>,
+}
+
+/// What the restore of a cluster has asked for. It can be continued only with the same.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClusterRestore {
+    /// The original.
+    pub cluster: ClusterId,
+    /// `None` for its latest uploads.
+    pub point: Option<PointId>,
+    /// Records with later timestamps are left out.
+    pub until: Option<Timestamp>,
+    /// Whether removed records come back.
+    pub includes_removed: bool,
 }
 
 impl Loan {

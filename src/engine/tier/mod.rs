@@ -40,7 +40,7 @@ pub use claim::{Claim, Claims};
 pub use collector::Sweep;
 pub use cut::{Cut, LogEnd, Obstacle, Phase};
 pub use home::{Home, Standing};
-pub use loan::Loan;
+pub use loan::{ClusterRestore, Loan};
 pub use manifest::{DataObject, Manifest, Origin, Page};
 pub use name::{ObjectKind, ObjectName};
 pub use point::{Extent, Extents, PointId, RestorePoint};

@@ -22,8 +22,8 @@ pub enum PointRequest {
     Waiting,
     /// The point that is being taken serves it.
     Begun,
-    /// A point that began after it is complete.
-    Served,
+    /// This point began after it, and is complete.
+    Served(PointId),
 }
 
 /// The points in the bucket.
@@ -40,6 +40,8 @@ pub struct Points {
     /// `None` until this node has listed them as the active controller.
     kept: Option<KeptPoints>,
     listed_at: Option<Uptime>,
+    /// When this node first thought about expiry, and the time of the oldest point then.
+    expires_since: Option<(Uptime, Timestamp)>,
     request: PointRequest,
     /// When the last attempt began.
     began_at: Option<Uptime>,
@@ -88,9 +90,20 @@ impl Points {
             return Some(Work::ListPoints);
         };
         kept.ids.retain(|id| id.version >= state.oldest);
+        // A node may have started with a wrong clock, so at first it lets the oldest point move on only gradually.
+        let first_at = kept.ids.first().map_or(now, |first| first.at);
+        let (since, anchor) = *self
+            .expires_since
+            .get_or_insert((view.now.uptime, first_at));
+        let waited_ms = view.now.uptime - since;
+        let is_trusted = settings.keep_points_ms == 0 || waited_ms >= settings.delete_delay_ms;
+        let is_old = |id: &&PointId| {
+            now - id.at >= settings.keep_points_ms
+                && (is_trusted || id.at - anchor <= 2 * waited_ms)
+        };
         // The last of the old points stays, since it has what was removed before the next point.
-        let is_old = |id: &&PointId| now - id.at >= settings.keep_points_ms;
-        let oldest = kept.ids.iter().take_while(is_old).last();
+        let dated = kept.ids.iter().filter(|id| id.at <= view.now.wall);
+        let oldest = dated.take_while(is_old).last();
         let oldest = oldest.or(kept.ids.first())?;
         (oldest.version > state.oldest).then_some(Work::ExpirePoints(*oldest))
     }
@@ -144,8 +157,8 @@ impl Points {
     /// The attempt has succeeded. It has added no point if nothing had changed.
     pub fn taken(&mut self, point: Option<Arc<RestorePoint>>, now: Uptime) {
         self.confirmed = self.began_at.map(|began_at| (began_at, now - began_at));
-        if self.request == PointRequest::Begun {
-            self.request = PointRequest::Served;
+        if let (PointRequest::Begun, Some(point)) = (self.request, &point) {
+            self.request = PointRequest::Served(point.id);
         }
         if let Some((kept, point)) = self.kept.as_mut().zip(point) {
             kept.ids.retain(|id| *id < point.id);

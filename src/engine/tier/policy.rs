@@ -181,10 +181,12 @@ impl Policy {
             .max_compaction_lag_ms
             .max(self.interval_ms.saturating_mul(INTERVALS_PER_RENEWAL_MIN));
         let is_stale = manifest.complete_at.0 / period_ms < self.now.0 / period_ms;
-        let is_compacted =
-            self.config.cleanup_policy.compacts() && (is_bloated || is_stale || self.erases);
+        let is_compacted = self.config.cleanup_policy.compacts() && (is_bloated || is_stale);
         manifest.purpose == Purpose::Backup
-            && (is_compacted || manifest.key != self.key || !manifest.origins.is_empty())
+            && (is_compacted
+                || self.erases
+                || manifest.key != self.key
+                || !manifest.origins.is_empty())
     }
 
     /// The manifest to which an upload adds its objects. `committed` is `None` unless the log continues it.

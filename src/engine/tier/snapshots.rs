@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use klamm_model::{Timestamp, Uptime};
 
-use super::{Settings, View, Work};
+use super::{PointId, Settings, View, Work};
 use crate::metadata::MetadataImage;
 
 /// The least time between two snapshots, unless an operator asks: after a change of a topic or setting, and after any other.
@@ -34,6 +34,11 @@ impl MetadataImage {
 }
 
 impl Snapshots {
+    /// The latest restore point that this node's last snapshot names. By that a restore notices if the point is lost.
+    pub fn named_point(&self) -> Option<PointId> {
+        self.saved.as_ref()?.remote().points?.latest
+    }
+
     pub fn work(
         &mut self,
         settings: &Settings,
@@ -68,7 +73,9 @@ impl Snapshots {
         };
         let is_saved = || (self.saved.as_ref()).is_some_and(|saved| view.image.is_saved_as(saved));
         let has_changed = view.image.version() > last.name.sequence + 1;
-        (has_changed && has_waited(ROUTINE_DELAY_MS))
+        let latest_point = view.image.remote().points.and_then(|points| points.latest);
+        (self.saved.is_some() && self.named_point() < latest_point)
+            || (has_changed && has_waited(ROUTINE_DELAY_MS))
             || (has_waited(CHANGE_DELAY_MS) && !is_saved())
     }
 }

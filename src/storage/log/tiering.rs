@@ -33,6 +33,11 @@ impl FirstSnapshot {
 }
 
 impl Log {
+    /// Whether a compaction has passed any of its records.
+    pub fn was_compacted(&self) -> bool {
+        self.clean_to > self.start_offset
+    }
+
     /// Where the active segment begins.
     pub fn sealed_end(&self) -> Offset {
         self.active.base

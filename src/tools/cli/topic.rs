@@ -5,7 +5,8 @@ mod describe;
 mod list;
 mod replicate;
 
-use klamm_client::{ClientError, ConfigChange, NewTopic, Resource};
+use klamm_client::{Admin, ClientError, ConfigChange, NewTopic, Resource};
+use klamm_inspect::remote::{RemoteStatus, RemoteTopic};
 use klamm_model::ErrorCode;
 use klamm_protocol::incremental_alter_configs::AlterConfigOp;
 
@@ -13,7 +14,7 @@ use super::backup::restore;
 use super::choices::{BrokerList, setting};
 use super::connection::Bootstrap;
 use super::error::CliError;
-use super::output::{print, warn};
+use super::output::{counted, print, warn};
 use super::{elect, reassign, suggest};
 
 #[derive(Debug, clap::Subcommand)]
@@ -161,6 +162,7 @@ async fn alter(args: Alter) -> Result<(), CliError> {
 async fn delete(args: Delete) -> Result<(), CliError> {
     let admin = args.bootstrap.admin().await?;
     for name in args.names {
+        let unsaved = unsaved_offsets(&admin, &name).await;
         match admin.delete_topic(&name).await {
             Err(ClientError::Topic {
                 code: ErrorCode::InvalidTopicException,
@@ -179,9 +181,23 @@ async fn delete(args: Delete) -> Result<(), CliError> {
                 continue;
             }
             Err(error) => return Err(suggest::explain(&admin, error).await),
+            Ok(()) if unsaved > 0 => warn(&format!(
+                "uploads were failing, so up to {} of {name} can't be restored",
+                counted(unsaved, "record")
+            )),
             Ok(()) => {}
         }
         print(&format!("deleted {name}"))?;
     }
     Ok(())
+}
+
+/// The topic's backlog, if the brokers have problems with their bucket.
+async fn unsaved_offsets(admin: &Admin, topic: &str) -> u64 {
+    match RemoteStatus::gather(admin, Some(topic)).await {
+        Ok(status) if !status.problems.is_empty() => {
+            RemoteTopic::of(topic, &Vec::from_iter(&status.partitions)).backlog_offsets
+        }
+        _ => 0,
+    }
 }

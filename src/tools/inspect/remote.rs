@@ -138,7 +138,7 @@ impl PointStatus {
 
     /// Of the point that a restore would take.
     pub fn time(&self) -> Option<Timestamp> {
-        known(self.latest()?.point_time)
+        known(self.latest().filter(|_| self.are_taken())?.point_time)
     }
 
     /// How many of these partitions' offsets that point lacks. `None` if the active controller hasn't read it.

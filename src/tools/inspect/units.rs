@@ -37,7 +37,7 @@ pub fn duration(text: &str) -> Result<Duration, String> {
 
 /// Parses an RFC 3339 time. A time zone is required: a local one would differ between machines.
 pub fn time(text: &str) -> Result<Timestamp, String> {
-    if let Ok(time) = text.parse::<jiff::Timestamp>() {
+    if let Ok(time) = text.trim().parse::<jiff::Timestamp>() {
         return Ok(Timestamp(time.as_millisecond()));
     }
     Err(match text.parse::<jiff::civil::DateTime>() {
@@ -46,11 +46,6 @@ pub fn time(text: &str) -> Result<Timestamp, String> {
         ),
         Err(_) => "expected a time such as 2026-01-31T08:00:00Z".to_owned(),
     })
-}
-
-/// Formats a time with its milliseconds, so that [`time`] gives it back.
-pub fn exact_time(time: Timestamp) -> String {
-    jiff::Timestamp::from_millisecond(time.0).map_or(time.to_string(), |time| format!("{time:.3}"))
 }
 
 /// Splits `1.5 MiB` into the number and the bytes of its unit. A text that doesn't start with a digit stays whole.

@@ -24,6 +24,8 @@ pub struct Survey {
     pub log: LocalLog,
     /// Whether it continues the manifest.
     pub agrees: bool,
+    /// Whether compaction may have removed records, whatever the topic's policy is now.
+    pub was_compacted: bool,
     /// The leader epoch of its last record.
     pub last_epoch: Option<LeaderEpoch>,
     /// With a lag, the end of the segments that have waited long enough.
@@ -144,6 +146,7 @@ impl Handler<SurveyLog> for PartitionLeader {
         Ok(Survey {
             log: self.gauges.local_log(remote.end()),
             last_epoch: log.epoch_of(log.end_offset() + -1),
+            was_compacted: log.was_compacted(),
             agrees: !remote.diverges_from(&LogEpochs(log)),
             due_to: due_to.map(Option::unwrap_or_default),
         })

@@ -30,24 +30,35 @@ const RESTORED_AUDIT_TOPIC: &str = "restored_klamm_audit";
 impl Restoration<'_> {
     pub async fn of_cluster(mut self, image: &MetadataImage) -> Result<Response> {
         let source = self.backup.image.clone();
-        let mut missing = self.missing_topics(image, &source)?;
+        let missing = self.missing_topics(image, &source)?;
         self.check_earlier_run(image)?;
+        let earlier_gaps = self.earlier_gaps(image)?;
         self.remove_namesakes(image, &missing).await?;
         // The groups' offsets come last and alone, since they are lowered to the ends of all other topics.
         let has_offsets =
             |order: &Order<'_>| [OFFSETS_TOPIC, SHARE_STATE_TOPIC].contains(&&*order.new.name);
-        let is_last_part = missing.iter().all(has_offsets);
-        let (all, mut partitions) = (missing.len(), 0);
-        missing.retain(|order| {
-            let is_next =
-                partitions < PARTITIONS_PER_REQUEST && (is_last_part || !has_offsets(order));
-            partitions += if is_next { order.wanted.len() } else { 0 };
+        let (last, others): (Vec<_>, Vec<_>) = missing.into_iter().partition(has_offsets);
+        let (mut next, last) = if others.is_empty() {
+            (last, others)
+        } else {
+            (others, last)
+        };
+        let (all, mut partitions) = (next.len() + last.len(), 0);
+        next.retain(|order| {
+            let is_next = partitions < PARTITIONS_PER_REQUEST;
+            partitions += order.wanted.len();
             is_next
         });
-        let remaining_topics = (all - missing.len()) as u64;
-        let plans = self.plan(missing).await?;
+        let (count, is_first) = (
+            next.len(),
+            !source.topics().any(|topic| image.topic(topic.id).is_some()),
+        );
+        // Their damage is better found before anything is created.
+        next.extend(last.into_iter().filter(|_| is_first));
+        let mut plans = self.plan(next).await?;
+        plans.truncate(count);
         // First, so that no topic is ever without its ACLs. Only once, or what was deleted since would come back.
-        if !source.topics().any(|topic| image.topic(topic.id).is_some()) {
+        if is_first {
             for commands in image
                 .settings_to_restore(&source)
                 .chunks(SETTINGS_PER_CHANGE)
@@ -56,10 +67,26 @@ impl Restoration<'_> {
                 self.tiers.node.controller.change_one(change).await?;
             }
         }
-        Ok(Response {
-            remaining_topics,
-            ..self.create(plans).await?
-        })
+        let mut response = self.create(plans).await?;
+        response.remaining_topics = (all - count) as u64;
+        response.gaps.extend(earlier_gaps);
+        Ok(response)
+    }
+
+    /// Repeating a partial restore must not seem to complete it.
+    fn earlier_gaps(&self, image: &MetadataImage) -> Result<Vec<String>, Refusal> {
+        let restored = image
+            .topics()
+            .filter(|topic| self.backup.image.topic(topic.id).is_some());
+        let ids = restored.flat_map(|topic| topic.partition_ids());
+        let loans = ids.filter_map(|id| image.remote().log(id).loan.as_ref());
+        match Vec::from_iter(loans.flat_map(|loan| loan.gaps.clone())) {
+            gaps if gaps.is_empty() || self.request.partial => Ok(gaps),
+            gaps => Err(invalid(format!(
+                "this cluster was restored with --partial, and {}; to fill the gaps, start again with empty disks",
+                gaps[0]
+            ))),
+        }
     }
 
     /// Repeating a restore with `--keep-expired` must not seem to bring back what has expired since the first run.
@@ -102,7 +129,15 @@ impl Restoration<'_> {
     ) -> Result<Vec<Order<'a>>, Refusal> {
         let skipped = &self.request.skipped_topics;
         if self.backup.cluster == self.tiers.node.cluster {
-            return Err(invalid("a cluster can't be restored into itself"));
+            return Err(invalid(
+                "a cluster can't be restored into itself: use a new cluster, or `klamm topic restore`",
+            ));
+        }
+        if source.topic_count() == 0 && source.access().users().next().is_none() {
+            let cluster = &self.backup.cluster;
+            return Err(invalid(format!(
+                "that backup of cluster {cluster} has no topics"
+            )));
         }
         if let Some(name) = skipped
             .iter()
@@ -115,7 +150,7 @@ impl Restoration<'_> {
         };
         if let Some(own) = image.topics().find(is_foreign) {
             return Err(invalid(format!(
-                "this cluster isn't empty: it has the topic {}",
+                "this cluster isn't empty: delete its topic {}, or start again with empty disks",
                 own.name
             )));
         }
@@ -145,7 +180,7 @@ impl Restoration<'_> {
             .filter_map(|order| image.topic_by_name(&order.new.name))
         {
             let period = Instant::now()..Instant::now() + REPORT_WAIT;
-            let (backlogs, _) = self.tiers.save(&[own.id], None, period).await?;
+            let backlogs = self.tiers.save(&[own.id], None, period).await.backlogs;
             let is_empty =
                 |id| (backlogs.get(&id)).is_some_and(|backlog| backlog.offsets.end == Offset::ZERO);
             if !own.partition_ids().all(is_empty) {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use futures_util::future::try_join_all;
 use futures_util::{StreamExt, TryStreamExt, stream};
 
+use super::source::asked_for;
 use super::{PARTITIONS_AT_ONCE, Restoration, given};
 use crate::tier::{Result, TierError, invalid, storage_error};
 use klamm_engine::metadata::change::{Change, Intent};
@@ -14,7 +15,7 @@ use klamm_engine::metadata::internal_topics::InternalTopic;
 use klamm_engine::metadata::restore::RestoredTopic;
 use klamm_engine::metadata::{Topic, TopicConfig};
 use klamm_engine::tier::Purpose;
-use klamm_model::{Refusal, Timestamp, plural};
+use klamm_model::{Offset, Refusal, Timestamp, plural};
 use klamm_protocol::restore_backup::Response;
 use klamm_remote::{Depth, Wanted, Wish};
 
@@ -38,6 +39,10 @@ pub struct Plan<'a> {
     gaps: Vec<String>,
     /// Whether it has objects that were neither read nor will be downloaded.
     is_unread: bool,
+    /// How many partitions have nothing in the bucket.
+    unknown_partitions: usize,
+    /// Whether `--until` leaves out any of its records.
+    is_cut: bool,
 }
 
 /// How much of a topic its `retention.ms` deletes at once.
@@ -168,15 +173,15 @@ impl Restoration<'_> {
             };
             Box::pin(self.backup.offer(reader, wish)).await
         });
-        let mut gaps = Vec::new();
-        for (partition, offer) in try_join_all(offers).await?.into_iter().enumerate() {
-            let name = &original.name;
-            gaps.extend(
-                offer
-                    .gaps
-                    .iter()
-                    .map(|gap| format!("{name}-{partition} {gap}")),
-            );
+        let (offers, mut gaps) = (try_join_all(offers).await?, Vec::new());
+        let unknown_partitions = offers.iter().filter(|offer| !offer.has_original).count();
+        let is_cut = offers.iter().any(|offer| offer.is_cut);
+        let restore = asked_for(request, &self.backup.cluster, self.backup.point_id());
+        for (partition, mut offer) in offers.into_iter().enumerate() {
+            let named = |gap| format!("{}-{partition} {gap}", original.name);
+            offer.loan.gaps = offer.gaps.iter().map(named).collect();
+            offer.loan.restore = request.topic.is_none().then(|| restore.clone());
+            gaps.extend(offer.loan.gaps.clone());
             restored.manifests.push(offer.summary);
             restored.loans.push(Arc::new(offer.loan));
         }
@@ -186,6 +191,8 @@ impl Restoration<'_> {
             restored,
             gaps,
             is_unread: is_unread.get(),
+            unknown_partitions,
+            is_cut,
         })
     }
 
@@ -230,15 +237,27 @@ impl Restoration<'_> {
         ) = (plan, &self.backup.cluster);
         let (name, mut warnings) = (&restored.topic.name, Vec::new());
         let is_exact = self.backup.point.is_some() || *cluster == self.tiers.node.cluster;
-        let empty = restored
-            .manifests
-            .iter()
-            .filter(|manifest| manifest.is_none());
-        if let (count @ 1.., false) = (empty.count(), is_exact) {
+        if let (count @ 1.., false) = (plan.unknown_partitions, is_exact) {
             warnings.push(format!(
                 "{name} has {} with nothing in the bucket: never written, or not uploaded in time",
                 plural(count, "partition")
             ));
+        }
+        let starts = restored.loans.iter().map(|loan| loan.offsets.start);
+        let has_removed = starts.max() > Some(Offset::ZERO);
+        match (plan.newest(), has_removed, self.request.include_removed) {
+            (_, true, true) if !config.cleanup_policy.compacts() => warnings.push(format!(
+                "{name} doesn't begin at offset 0: the bucket no longer has its first records, or never got them"
+            )),
+            (None, true, _) => warnings.push(format!(
+                "{name} is empty, since its records were removed: `klamm topic restore {} --cluster {cluster}` \
+                 gets them with --include-removed or an earlier --at",
+                original.name
+            )),
+            (None, false, _) if plan.is_cut => {
+                warnings.push(format!("{name} is empty, since all its records are after --until"));
+            }
+            _ => {}
         }
         if plan.expiry() != Expiry::Nothing {
             warnings.push(format!(

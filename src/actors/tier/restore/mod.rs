@@ -58,6 +58,10 @@ impl Errand for Reach {
     fn carry_out(self, tiers: &Tiers) -> LocalBoxFuture<'_, Answered<Vec<String>>> {
         Box::pin(async {
             let reader = tiers.reader().map_err(|refusal| refusal.message)?;
+            // Nothing is downloaded while another history has the bucket.
+            if tiers.image().remote().marker.is_some() {
+                (tiers.check_bucket().await).map_err(|error| error.to_string())?;
+            }
             let clusters = reader.archive.clusters().await;
             let clusters = clusters.map_err(|error| error.to_string())?;
             Ok(clusters.into_iter().map(|cluster| cluster.0).collect())

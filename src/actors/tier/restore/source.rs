@@ -6,18 +6,13 @@ use super::given;
 use super::topic::find_topic;
 use crate::tier::{Result, TierError, Tiers, invalid};
 use klamm_engine::metadata::MetadataImage;
-use klamm_engine::tier::PointId;
+use klamm_engine::tier::{ClusterRestore, PointId};
 use klamm_model::{ClusterId, Refusal, Timestamp, plural};
 use klamm_protocol::restore_backup::Request;
-use klamm_remote::{Archive, Backup};
+use klamm_remote::{Archive, Backup, exact_time};
 
 const INCONSISTENT: &str = "this is no restore point, so it isn't consistent: each partition ends at its own last upload, transactions may be split, \
     and offsets may be ahead of or behind the records";
-
-/// As `klamm backup list` shows it.
-fn shown(time: Timestamp) -> String {
-    jiff::Timestamp::from_millisecond(time.0).map_or(time.to_string(), |time| format!("{time:.3}"))
-}
 
 impl Tiers {
     /// The restore points of one cluster, or of all in the bucket.
@@ -60,27 +55,28 @@ impl Tiers {
             Some(_) if request.latest => {
                 return Err(invalid("the latest uploads are no restore point").into());
             }
-            Some(time) => Some(archive.point_at(&cluster, time).await?),
+            Some(time) => Some(archive.point_at(&cluster, time).await?.map_err(invalid)?),
             None => None,
         };
-        let (point, is_chosen) = (chosen.as_ref().and_then(Backup::point_id), chosen.is_some());
-        let backup = match (
-            begun_restore(image).filter(|_| request.topic.is_none()),
-            chosen,
-        ) {
-            (Some(begun), _) if begun != point && (is_chosen || wants_latest) => {
-                let other = begun.map(|id| format!("--at {}", shown(id.at)));
+        let begun = begun_restore(image).filter(|_| request.topic.is_none());
+        if let Some(begun) = begun {
+            let implied = begun.point.filter(|_| !wants_latest);
+            if *begun != asked_for(request, &cluster, chosen.or(implied)) {
                 return Err(invalid(format!(
-                    "this cluster's restore has begun with {}, and can only continue so",
-                    other.as_deref().unwrap_or("--latest")
+                    "this cluster was restored with {}; for anything else, start again with empty disks, \
+                     or use `klamm topic restore --cluster {cluster}`",
+                    options_of(begun)
                 ))
                 .into());
             }
-            (_, Some(chosen)) => chosen,
-            (Some(Some(begun)), None) => archive.point(&cluster, begun).await?,
-            _ if cluster == self.node.cluster => self.own_backup(image.clone()),
-            (None, None) if !wants_latest => return latest_point(archive, &cluster).await,
-            (_, None) => archive.snapshot(&cluster).await?,
+        }
+        let backup = match chosen.or(begun.and_then(|begun| begun.point)) {
+            Some(id) => archive.point(&cluster, id).await?,
+            None if cluster == self.node.cluster => self.own_backup(image.clone()),
+            None if !wants_latest && begun.is_none() => {
+                return latest_point(archive, &cluster).await;
+            }
+            None => archive.snapshot(&cluster).await?,
         };
         let is_inconsistent = backup.point.is_none() && request.topic.is_none();
         Ok((
@@ -100,40 +96,90 @@ impl Tiers {
         }
         let mut others = archive.clusters().await?;
         others.retain(|other| other != own);
-        let is_fitting =
-            |other: &&ClusterId| request.cluster_id.as_ref().is_none_or(|id| *id == other.0);
-        let mut fitting = others.iter().filter(is_fitting);
-        if let (Some(cluster), None) = (fitting.next(), fitting.next()) {
-            return Ok(cluster.clone());
+        let named = |others: &[ClusterId]| {
+            Vec::from_iter(others.iter().map(ClusterId::to_string)).join(", ")
+        };
+        match (&request.cluster_id, &others[..]) {
+            (Some(id), _) if others.iter().any(|other| other.0 == *id) => {
+                return Ok(ClusterId(id.clone()));
+            }
+            (Some(id), [_, ..]) => {
+                let message = format!(
+                    "the bucket has no backup of cluster {id}, only of {}",
+                    named(&others)
+                );
+                return Err(invalid(message).into());
+            }
+            (None, [only]) => return Ok(only.clone()),
+            // An earlier point may have a topic that the cluster has forgotten.
+            (None, []) if request.topic.is_some() && given(request.at).is_some() => {
+                return Ok(own.clone());
+            }
+            _ => {}
         }
         let mut choices = Vec::new();
         for cluster in others {
-            choices.push(match archive.snapshot(&cluster).await {
-                Ok(backup) => format!("{cluster} ({})", outline(&backup.image)),
-                Err(_) => format!("{cluster} (unreadable)"),
-            });
+            match archive.snapshot(&cluster).await {
+                // An earlier attempt may have left it.
+                Ok(backup)
+                    if backup.image.topic_count() + backup.image.remote().deleted.len() == 0 => {}
+                Ok(backup) => choices.push((outline(&backup.image), cluster)),
+                Err(_) => choices.push(("unreadable".into(), cluster)),
+            }
         }
-        let topic = request.topic.iter();
+        let topic = request
+            .topic
+            .iter()
+            .filter(|_| request.cluster_id.is_none());
         let unknown = String::from_iter(
             topic.map(|name| format!("this cluster has no backup of {name:?}, and ")),
         );
-        Err(invalid(match choices.is_empty() {
-            true => format!("{unknown}the bucket has no backup of another cluster"),
-            false => format!(
-                "{unknown}the original cluster must be named: the bucket has {}",
-                choices.join(", ")
+        let shown = choices
+            .iter()
+            .map(|(outline, cluster)| format!("{cluster} ({outline})"));
+        Err(invalid(match &choices[..] {
+            [(_, only)] => return Ok(only.clone()),
+            [] => format!(
+                "{unknown}the bucket has no backup of another cluster: is remote.url the original's?"
+            ),
+            _ => format!(
+                "{unknown}the original cluster must be named with --cluster: the bucket has {}",
+                Vec::from_iter(shown).join(", ")
             ),
         })
         .into())
     }
 }
 
-/// What a cluster's restore has taken for the topics that it has created so far, if there are any.
-fn begun_restore(image: &MetadataImage) -> Option<Option<PointId>> {
+/// What a cluster's restore has asked for, if it has created any topic.
+fn begun_restore(image: &MetadataImage) -> Option<&ClusterRestore> {
     image.topics().find_map(|topic| {
         let loan = image.remote().log(topic.partition_id(0)).loan.as_ref()?;
-        (loan.topic == topic.id).then_some(loan.point)
+        loan.restore.as_ref()
     })
+}
+
+pub fn asked_for(request: &Request, cluster: &ClusterId, point: Option<PointId>) -> ClusterRestore {
+    ClusterRestore {
+        cluster: cluster.clone(),
+        point,
+        until: given(request.until),
+        includes_removed: request.include_removed,
+    }
+}
+
+fn options_of(restore: &ClusterRestore) -> String {
+    let options = [
+        Some(format!("--cluster {}", restore.cluster)),
+        Some((restore.point).map_or("--latest".into(), |id| {
+            format!("--at {}", exact_time(id.at))
+        })),
+        restore
+            .until
+            .map(|time| format!("--until {}", exact_time(time))),
+        restore.includes_removed.then(|| "--include-removed".into()),
+    ];
+    Vec::from_iter(options.into_iter().flatten()).join(" ")
 }
 
 /// The default for a cluster. Only a backup from before restore points is restored from its latest uploads unasked.
@@ -177,7 +223,9 @@ fn outline(image: &MetadataImage) -> String {
     let topics = plural(image.topic_count(), "topic");
     let uploads = image.remote().logs().flat_map(|(_, log)| &log.manifest);
     match uploads.map(|manifest| manifest.complete_at).max() {
-        Some(time @ Timestamp(1..)) => format!("{topics}, written until {} or later", shown(time)),
+        Some(time @ Timestamp(1..)) => {
+            format!("{topics}, written until {} or later", exact_time(time))
+        }
         _ => topics,
     }
 }

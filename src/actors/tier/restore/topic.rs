@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use super::Restoration;
 use super::creation::Order;
-use crate::tier::{Result, invalid};
+use crate::tier::{Result, SavedTopics, invalid};
 use klamm_engine::metadata::internal_topics::InternalTopic;
 use klamm_engine::metadata::remote::LastOffsets;
 use klamm_engine::metadata::{MetadataImage, Topic};
@@ -73,9 +73,14 @@ impl Restoration<'_> {
                 topic.id
             )
         }));
-        if image.topic_by_name(new_name).is_some() {
-            let reason =
-                format!("the topic {new_name} exists, so the restored one needs another name");
+        if let Some(existing) = image.topic_by_name(new_name) {
+            let state = match image.remote().log(existing.partition_id(0)).loan {
+                Some(_) => "was restored already, and the brokers finish that by themselves",
+                None => "exists",
+            };
+            let reason = format!(
+                "the topic {new_name} {state}, so the restored one needs another name: add --as"
+            );
             self.notes.insert(0, reason);
             return Err(Refusal::new(ErrorCode::TopicAlreadyExists, self.notes.join("; ")).into());
         }
@@ -104,7 +109,7 @@ impl Restoration<'_> {
                 LastOffsets::Unknown => for_all(Wanted::Unknown),
                 LastOffsets::Unrecorded => {
                     self.notes.push(format!(
-                        "{} was deleted by an earlier release, which didn't upload its last records",
+                        "{} may lack its last records: the cluster didn't yet note them when it was deleted",
                         topic.name
                     ));
                     for_all(Wanted::Uploaded)
@@ -115,10 +120,15 @@ impl Restoration<'_> {
             return Ok(for_all(Wanted::Uploaded));
         }
         let now = Instant::now();
-        let (backlogs, _) = self
+        let SavedTopics { backlogs, late, .. } = self
             .tiers
             .save(&[topic.id], None, now..now + UPLOAD_WAIT)
-            .await?;
+            .await;
+        if !late.is_empty() {
+            return Err(
+                invalid(format!("{} is still being uploaded: try again", topic.name)).into(),
+            );
+        }
         self.backup.image = self.tiers.node.controller.current_image().await?;
         let wanted = topic.partition_ids().map(|id| match backlogs.get(&id) {
             Some(backlog) => Wanted::Exactly(backlog.offsets.clone()),

@@ -8,6 +8,7 @@ use std::collections::HashMap;
 use tokio::time::Instant;
 
 use crate::{Replicas, Session, change_partitions, wait_time, with_error};
+use klamm_actors::tier::still_uploading;
 use klamm_engine::metadata::change::{Decided, Intent};
 use klamm_engine::metadata::delete_topics::{TopicRef, find};
 use klamm_engine::metadata::internal_topics::InternalTopic;
@@ -42,15 +43,24 @@ pub async fn answer(replicas: &Replicas, request: Request, session: &Session) ->
         .flatten()
         .filter_map(|topic| find(&image, topic).ok());
     let saved = (replicas.tiers).prepare_deletion(found.map(|topic| topic.id).collect(), deadline);
-    let saved = saved.await.unwrap_or_else(|refusal| {
-        (refs.iter_mut().filter(|topic| topic.is_ok()))
-            .for_each(|topic| *topic = Err(refusal.clone()));
-        None
-    });
+    let saved = saved.await;
+    for part in &mut refs {
+        let id = part
+            .as_ref()
+            .ok()
+            .and_then(|topic| Some(find(&image, topic).ok()?.id));
+        match (&saved, id) {
+            (Err(refusal), Some(_)) => *part = Err(refusal.clone()),
+            (Ok(Some(saved)), Some(id)) if saved.late.contains(&id) => {
+                *part = Err(still_uploading())
+            }
+            _ => {}
+        }
+    }
     let over_quota = session.over_quota(QUOTA_VERSION);
     let decided = change_partitions(cluster, session, over_quota, Intent::Apply, refs);
     let results = requested.into_iter().zip(decided.await);
-    if let Some(saved) = saved {
+    if let Ok(Some(saved)) = saved {
         replicas.tiers.finish_deletion(saved).await;
     }
     Response {

@@ -6,7 +6,9 @@ use std::fmt::Write;
 use super::*;
 use crate::metadata::remote::{RemoteCommand, Snapshot};
 use crate::metadata::voters::Voter;
-use crate::tier::{Claim, KeyId, Loan, Manifest, ObjectKind, ObjectName, PointId, Purpose};
+use crate::tier::{
+    Claim, ClusterRestore, KeyId, Loan, Manifest, ObjectKind, ObjectName, PointId, Purpose,
+};
 use klamm_model::{
     DirectoryId, LeaderEpoch, Offset, PartitionId, QuotaEntity, QuotaKind, ScramMechanism,
     Timestamp, TokenKey,
@@ -281,7 +283,13 @@ fn remote_commands() -> [(&'static str, RemoteCommand); 16] {
         purpose: Purpose::Backup,
         cluster: ClusterId("c".into()),
         topic,
-        point: Some(PointId { version: 7, at }),
+        restore: Some(ClusterRestore {
+            cluster: ClusterId("c".into()),
+            point: Some(PointId { version: 7, at }),
+            until: Some(at),
+            includes_removed: true,
+        }),
+        gaps: vec!["g".into()],
         manifests: vec![name],
         offsets: Offset::ZERO..Offset(9),
         open_transactions: vec![(1, Offset(2))],

@@ -6,8 +6,8 @@ use super::any_broker;
 use crate::connection::Bootstrap;
 use crate::error::CliError;
 use crate::output::{Output, Table, age, inform};
-use klamm_inspect::units::exact_time;
 use klamm_model::Timestamp;
+use klamm_remote::exact_time;
 
 /// List the restore points in the bucket, the oldest first
 ///

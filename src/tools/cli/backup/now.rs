@@ -9,9 +9,9 @@ use crate::error::CliError;
 use crate::output::{counted, partitions, print, warn};
 use klamm_client::Admin;
 use klamm_inspect::remote::{PointStatus, RemoteStatus};
-use klamm_inspect::units::exact_time;
 use klamm_model::{BrokerId, Offset, Timestamp};
 use klamm_protocol::describe_remote::RemotePartition;
+use klamm_remote::exact_time;
 
 /// Without restore points, the request is repeated for transactions that have ended since.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(3);
@@ -78,7 +78,9 @@ pub async fn back_up(admin: &Admin, patience: Patience) -> Result<BackedUp, CliE
                     None => "waiting for the restore point".into(),
                 }
             }
-            _ if !status.is_metadata_saved => "waiting for the backup of the metadata".into(),
+            _ if !points.are_taken() && !status.is_metadata_saved => {
+                "waiting for the backup of the metadata".into()
+            }
             _ => {
                 let mut problems = status.problems;
                 if !found.is_empty() {
@@ -169,9 +171,12 @@ impl Request {
             Vec::from_iter(all.map(|partition| (partition, lacks(partition, &mut self.goals))));
         behind.retain(|(_, offsets)| *offsets > 0);
         let (first, _) = behind.first()?;
+        // Such as a topic whose uploads are turned off.
+        let problem =
+            String::from_iter(first.problems.first().map(|problem| format!(": {problem}")));
         let is_blocked = first.uploaded_to == first.stable_end && first.stable_end < first.end;
         Some(format!(
-            "{} to upload in {}, such as {}-{}{}",
+            "{} to upload in {}, such as {}-{}{}{problem}",
             counted(behind.iter().map(|(_, offsets)| offsets).sum(), "offset"),
             partitions(behind.len()),
             first.topic,

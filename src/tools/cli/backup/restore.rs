@@ -110,14 +110,15 @@ async fn restore(request: Request, args: Common) -> Result<(), CliError> {
         partial: args.partial,
         ..request
     };
-    let (mut newest, mut gaps, mut warned) = (Timestamp::NONE, 0, BTreeSet::new());
+    let (mut newest, mut gaps, mut warned) = (Timestamp::NONE, BTreeSet::new(), BTreeSet::new());
     let mut response = loop {
         let response = admin.restore_backup(broker, &request).await?;
-        (newest, gaps) = (
-            newest.max(response.newest_timestamp),
-            gaps + response.gaps.len(),
-        );
-        response.gaps.iter().try_for_each(|gap| print(gap))?;
+        newest = newest.max(response.newest_timestamp);
+        let mut new_gaps = response
+            .gaps
+            .iter()
+            .filter(|gap| gaps.insert(String::clone(gap)));
+        new_gaps.try_for_each(|gap| print(gap))?;
         let warnings = response.warnings.iter();
         warnings
             .filter(|text| warned.insert(String::clone(text)))
@@ -135,13 +136,19 @@ async fn restore(request: Request, args: Common) -> Result<(), CliError> {
     let topic = request.topic.and(response.topics.pop());
     let status = await_readable(&admin, topic.as_deref(), args.patience).await?;
     if status.partitions.iter().any(|it| it.borrowed_offsets > 0) {
-        inform("keep the original's objects until `klamm backup status` no longer mentions them");
+        inform(
+            "the brokers are still copying the original's objects: `klamm backup now` waits for that",
+        );
     }
     let age = |time: Timestamp| units::age((Timestamp::now() - time).max(0));
     let mut details = String::new();
     if response.point_time != Timestamp::NONE {
         let time = response.point_time;
-        details = format!(" as of {} ({} ago)", units::exact_time(time), age(time));
+        details = format!(
+            " as of {} ({} ago)",
+            klamm_remote::exact_time(time),
+            age(time)
+        );
     } else if newest != Timestamp::NONE {
         inform(&format!(
             "the newest restored record is {} old",
@@ -149,10 +156,10 @@ async fn restore(request: Request, args: Common) -> Result<(), CliError> {
         ));
     }
     if newest == Timestamp::NONE && topic.is_some() {
-        warn("the restored topic has no records; --at and --include-removed restore earlier ones");
+        warn("the restored topic has no records");
     }
-    if gaps > 0 {
-        details += &format!(", with {}", counted(gaps as u64, "gap"));
+    if !gaps.is_empty() {
+        details += &format!(", with {}", counted(gaps.len() as u64, "gap"));
     }
     let restored = topic.unwrap_or_else(|| partitions(status.partitions.len()));
     print(&format!(
@@ -203,8 +210,9 @@ async fn await_readable(
         if let Some(problem) = stopped.find(is_awaited) {
             // After the object is put back, the next attempt takes a while.
             if damaged_since.get_or_insert_with(Instant::now).elapsed() > DAMAGE_PATIENCE {
+                let undo = topic.map_or("start again with empty disks", |_| "delete the topic");
                 return Err(CliError::failed(format!(
-                    "{problem}; put that object back, or delete the topic and restore it with --partial"
+                    "{problem}; put that object back, or {undo} and restore with --partial"
                 )));
             }
         }

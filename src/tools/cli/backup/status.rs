@@ -9,8 +9,8 @@ use crate::connection::Bootstrap;
 use crate::error::CliError;
 use crate::output::{Output, Table, Text, age, counted, partitions, size, thousands};
 use klamm_inspect::remote::{PointStatus, RemoteStatus, RemoteTopic, by_topic};
-use klamm_inspect::units::exact_time;
 use klamm_model::Timestamp;
+use klamm_remote::exact_time;
 
 /// Show what is in the bucket, and what a disaster would lose at this moment
 ///
@@ -18,7 +18,7 @@ use klamm_model::Timestamp;
 /// may describe count.
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// Don't check the objects, which takes a request to the store for each partition
+    /// Don't check the objects, which takes requests to the store for each partition
     #[arg(long)]
     quick: bool,
     #[command(flatten)]
@@ -211,7 +211,7 @@ fn verdict(report: &Report) -> String {
             return "Backups are off, so the cluster can't be restored from its bucket: set remote.backup_key_file.".into();
         }
         Some(PointReport { time: None, .. }) => {
-            return "A disaster now could lose everything, since there is no intact restore point yet.".into();
+            return "A disaster now could lose everything, since there is no restore point yet, or the latest may be damaged.".into();
         }
         Some(PointReport {
             time: Some(time),

@@ -55,7 +55,10 @@ pub async fn run(args: Args) -> Result<(), CliError> {
     let config = args.file.load()?.remote;
     let archive = Archive::open(&config).map_err(CliError::failed)?;
     let archive = archive.ok_or_else(|| {
-        CliError::Usage("name a broker's config that has remote.url, with --config".into())
+        CliError::Usage(
+            "the config has no remote.url: name a broker's config that has one, with --config"
+                .into(),
+        )
     })?;
     let mut clusters = archive
         .clusters()
@@ -128,8 +131,11 @@ impl Verifier {
     ) -> Vec<Result<Backup, String>> {
         let archive = &self.reader.archive;
         if let Some(at) = at {
-            let point = archive.point_at(cluster, at).await;
-            return vec![point.map_err(|error| error.to_string())];
+            return vec![match archive.point_at(cluster, at).await {
+                Ok(Ok(id)) => (archive.point(cluster, id).await).map_err(|error| error.to_string()),
+                Ok(Err(reason)) => Err(reason),
+                Err(error) => Err(error.to_string()),
+            }];
         }
         let snapshot = archive.snapshot(cluster).await;
         let takes_points =
@@ -185,7 +191,10 @@ impl Verifier {
                 .partition(&backup.cluster, id)
                 .list()
                 .await?;
-            let Some(mut partition) = backup.partition(&self.reader, id, &listing).await? else {
+            let partition = backup.partition(&self.reader, id, &listing).await?;
+            let uploaded_to = partition.as_ref().map(|partition| partition.manifest.end);
+            backup.check_extent(id, uploaded_to.unwrap_or_default())?;
+            let Some(mut partition) = partition else {
                 return Ok(Vec::new());
             };
             let has_notes = listing.has_notes();
