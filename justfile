@@ -176,6 +176,10 @@ chaos MINUTES='60' SEED='1' BUCKET='1': _chaos-binary
 chaos-disks MINUTES='60' SEED='1': _chaos-binary
     KLAMM_BINARY={{chaos_binary}} KLAMM_CHAOS_SECONDS=$(({{MINUTES}} * 60)) KLAMM_SEED={{SEED}} cargo test --test chaos one_bad_disk -- --ignored --nocapture
 
+# Operators' mistakes, lost disks and restores under load, for MINUTES; a seed repeats the actions
+chaos-restores MINUTES='60' SEED='1': _chaos-binary
+    KLAMM_BINARY={{chaos_binary}} KLAMM_CHAOS_SECONDS=$(({{MINUTES}} * 60)) KLAMM_SEED={{SEED}} cargo test --test tier disaster -- --nocapture
+
 # A stream application on three nodes while instances and nodes fail, for MINUTES; a seed repeats the faults
 chaos-streams MINUTES='60' SEED='1':
     KLAMM_CHAOS_SECONDS=$(({{MINUTES}} * 60)) KLAMM_SEED={{SEED}} cargo test --test streams chaos:: -- --nocapture

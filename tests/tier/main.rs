@@ -14,6 +14,7 @@ mod cluster_restore;
 mod configs;
 mod damage;
 mod deleting;
+mod disaster;
 mod losses;
 mod outage;
 mod points;
