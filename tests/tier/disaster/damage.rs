@@ -55,8 +55,8 @@ pub fn damage_object(site: &mut Site, _: &Workload, rng: &mut Rng) {
         if !try_repair(site, vec![intact], rng) {
             site.life.intact.last().unwrap().restore();
             site.verify(&site.life.cluster);
-            site.back_up();
             site.life.repaired = Timestamp::now();
+            site.back_up();
         }
     }
 }
@@ -97,8 +97,10 @@ fn try_repair(site: &mut Site, intact: Vec<Backup>, rng: &mut Rng) -> bool {
     pace(rng);
     pace(rng);
     audit(site);
-    let is_repaired = site.try_back_up("backup now") || site.try_back_up("backup now");
+    let is_repaired = (0..2).any(|_| {
+        site.life.repaired = Timestamp::now();
+        site.try_back_up("backup now")
+    });
     audit(site);
-    site.life.repaired = Timestamp::now();
     is_repaired
 }

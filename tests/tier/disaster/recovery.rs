@@ -28,9 +28,6 @@ pub const CIRCUMSTANCES: [&str; 6] = [
     "describe-group",
 ];
 
-/// A point's time may be later than the ends of its partitions by this much.
-const POINT_TIME_SLACK_MS: i64 = 1000;
-
 pub fn lose_and_restore(site: &mut Site, workload: Workload, rng: &mut Rng) {
     let is_alone = |name| std::env::var(ALLOWED).is_ok_and(|allowed| allowed == name);
     let happen = CIRCUMSTANCES.map(|name| (rng.one_in(4) || is_alone(name)) && is_allowed(name));
@@ -136,7 +133,7 @@ fn choose_point(site: &Site, lost: &Life, mistake: Timestamp, rng: &mut Rng) -> 
         (options, chosen) = (point.option.clone(), Some(point));
     }
     if let Some(point) = chosen {
-        promise.from = (promise.from).max(Timestamp(point.time.0 - POINT_TIME_SLACK_MS));
+        promise.from = promise.from.max(point.time);
     }
     println!("{} points; {promise:?}", points.len());
     (options, promise)
