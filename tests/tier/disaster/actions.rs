@@ -1,4 +1,4 @@
-//! The list of the operator's actions, and those on nodes and backups. Each leaves all nodes running.
+//! The list of all actions of the operator, and the actions on nodes and backups. Each action leaves all nodes running.
 
 use std::fs;
 

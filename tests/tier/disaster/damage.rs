@@ -1,4 +1,4 @@
-//! Actions that damage the bucket of a running cluster. It must repair the damage, or report it.
+//! Actions that damage the bucket of a running cluster. The cluster must repair or report the damage.
 
 use std::fs;
 use std::path::Path;

@@ -1,7 +1,7 @@
 //! Actions that remove a new topic's records by mistake, and restore them. The restored topic joins the model.
 
 use klamm::client::ProducerConfig;
-use klamm::model::Timestamp;
+use klamm::model::{Outcome, Timestamp};
 use klamm::protocol::list_offsets::EARLIEST_TIMESTAMP;
 use klamm_harness::rng::Rng;
 
@@ -49,16 +49,23 @@ fn give_up(site: &Site, topic: &str) -> Promise {
 /// Returns whether the restore has succeeded.
 fn try_restore(site: &Site, topic: &str, options: &str, promise: &Promise) -> bool {
     let (copy, began) = (format!("{topic}-again"), Timestamp::now());
-    let has_succeeded = site.try_run(&format!("topic restore {topic} --as {copy} {options}"));
-    if has_succeeded.code == 0 {
+    let output = site.try_run(&format!("topic restore {topic} --as {copy} {options}"));
+    if output.code == 0 {
         check_copy(site, topic, &copy, promise);
         site.model().copy_topic(topic, &copy, began);
     }
-    has_succeeded.code == 0
+    output.code == 0
 }
 
 pub fn delete_topic(site: &mut Site, _: &Workload, rng: &mut Rng) {
     let topic = doomed_notes(site, rng);
+    // Uploads stop at an open transaction, but the records behind it were acknowledged too.
+    let blocker = rng.one_in(4).then(|| {
+        let mut producer = site.brokers.producer("blocker");
+        producer.write(&[&topic], "open");
+        write_notes(site, &topic, rng);
+        producer
+    });
     let promise = give_up(site, &topic);
     let delete = || site.run(&format!("topic delete {topic}"));
     let is_bucket_down = rng.one_in(4);
@@ -66,8 +73,12 @@ pub fn delete_topic(site: &mut Site, _: &Workload, rng: &mut Rng) {
         true => site.bucket.while_down(delete),
         false => delete(),
     }
+    let may_lack_records = is_bucket_down || blocker.is_some();
+    if let Some(mut producer) = blocker {
+        producer.end(Outcome::Abort);
+    }
     if !try_restore(site, &topic, "", &promise) {
-        assert!(is_bucket_down, "a deleted topic can't be restored");
+        assert!(may_lack_records, "a deleted topic can't be restored");
         let partial = site.try_run(&format!("topic restore {topic} --partial"));
         // The bucket may never have heard of the topic.
         if partial.code == 0 {

@@ -10,7 +10,7 @@
 //! | `model` | what was written and acknowledged, and its comparison with what is read |
 //! | `checks` | reads a cluster, and checks what the applications promise |
 //! | `site` | a cluster with its bucket, its model and the operator's commands |
-//! | `actions` | the list of the operator's actions, and those on nodes and backups |
+//! | `actions` | the list of all actions, and the actions on nodes and backups |
 //! | `mistakes` | actions that remove a topic's records, and their restores |
 //! | `damage` | actions that damage the bucket |
 //! | `recovery` | the loss of all disks, and the restore |
@@ -59,7 +59,7 @@ fn a_restore_has_what_the_backup_has_promised() {
 }
 
 fn run_chain(rng: &mut Rng) {
-    let mut site = Site::found(rng);
+    let mut site = Site::install(rng);
     let mut allowed = ACTIONS.to_vec();
     allowed.retain(|(name, _)| actions::is_allowed(name));
     for _ in 0..DISASTERS_MIN + rng.below(DISASTERS_MAX - DISASTERS_MIN + 1) {
@@ -100,7 +100,9 @@ impl Drop for RepeatHint {
         if std::thread::panicking() {
             let allowed = std::env::var(ALLOWED).map(|names| format!("{ALLOWED}={names} "));
             let (allowed, seed) = (allowed.unwrap_or_default(), self.0);
-            eprintln!("repeat it with: {allowed}KLAMM_SEED={seed} cargo test --test tier disaster");
+            eprintln!(
+                "repeat the failure with: {allowed}KLAMM_SEED={seed} cargo test --test tier disaster"
+            );
         }
     }
 }

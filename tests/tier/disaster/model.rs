@@ -1,4 +1,4 @@
-//! [`Model`]: what the writers have sent, and when it was acknowledged. It learns nothing from the backup's own reports.
+//! [`Model`]: what the writers have sent, and when each write was acknowledged.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;

@@ -108,7 +108,7 @@ pub fn lose_and_restore(site: &mut Site, workload: Workload, rng: &mut Rng) {
     site.run("connect resume source");
 }
 
-/// Chooses a point before the mistake. Returns the options that restore it, and what it must have.
+/// Chooses a point before the mistake, and returns its restore options and its promise.
 fn choose_point(site: &Site, lost: &Life, mistake: Timestamp, rng: &mut Rng) -> (String, Promise) {
     let points = site.points(lost);
     let backups = lost.backups.lock().unwrap();

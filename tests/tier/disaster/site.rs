@@ -50,7 +50,7 @@ pub struct Life {
     pub backups: Mutex<Vec<Range<Timestamp>>>,
     /// Intact copies of the damaged objects.
     pub intact: Vec<Backup>,
-    /// Earlier points may need those objects.
+    /// Points before this time may need the damaged objects.
     pub repaired: Timestamp,
 }
 
@@ -62,7 +62,7 @@ pub struct Point {
 
 impl Site {
     /// Starts the first cluster of a chain, with the applications' topics.
-    pub fn found(rng: &mut Rng) -> Site {
+    pub fn install(rng: &mut Rng) -> Site {
         let (bucket, files) = (Bucket::new(), TempDir::new().unwrap());
         let (brokers, life) = start(&bucket, files.path(), rng);
         let mut site = Site {
@@ -151,7 +151,7 @@ impl Site {
         poll(|| self.try_back_up("backup now"), bool::clone);
     }
 
-    /// Leaves the first point to the cluster if it has already taken one.
+    /// Runs `backup now` unless the cluster has taken a point by itself.
     pub fn ensure_point(&self) {
         if self.points(&self.life).is_empty() {
             self.back_up();

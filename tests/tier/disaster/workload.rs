@@ -77,7 +77,7 @@ pub fn install(site: &Site) {
     connect.start("source", &source);
 }
 
-/// Dropping it ends all applications at once.
+/// All applications end at once when the workload is dropped.
 pub struct Workload {
     _runtime: Runtime,
     shared: Arc<Shared>,
@@ -87,11 +87,11 @@ struct Shared {
     bootstrap: String,
     model: Arc<Mutex<Model>>,
     file: PathBuf,
-    /// The tellers and the feeder hold it for reading during each step.
+    /// The tellers and the feeder hold a read lock during each step.
     turn: RwLock<()>,
 }
 
-/// While it exists, the tellers and the feeder wait between two steps.
+/// During a pause, the tellers and the feeder wait between two steps.
 pub type Pause<'a> = RwLockWriteGuard<'a, ()>;
 
 impl Workload {
