@@ -22,7 +22,7 @@ const OF_CLUSTER: [&str; 2] = ["metadata", "point"];
 pub fn audit(site: &Site) {
     let began = Timestamp::now();
     let status = site.try_run("backup status");
-    let verified = site.verify(&site.life.cluster);
+    let verified = site.verify(&site.life.cluster, "");
     let is_excused = status.code != 0 && !site.life.intact.is_empty();
     assert!(verified.code == 0 || is_excused, "only verify finds damage");
     if status.code == 0 && status.text.contains("would lose no records.") {
@@ -41,7 +41,7 @@ pub fn damage(site: &Site, cluster: &str, object: &Path, rng: &mut Rng) -> Backu
     let outcome = kind.apply(object, rng.number() % size);
     println!("{kind:?} in {object:?}: {outcome:?}");
     if kind == Damage::FlippedBit {
-        site.verify(cluster);
+        site.verify(cluster, "");
     }
     intact
 }
@@ -54,7 +54,7 @@ pub fn damage_object(site: &mut Site, _: &Workload, rng: &mut Rng) {
         // Tiered records may have no other copy, so the operator puts the object back.
         if !try_repair(site, vec![intact], rng) {
             site.life.intact.last().unwrap().restore();
-            site.verify(&site.life.cluster);
+            site.verify(&site.life.cluster, "");
             site.life.repaired = Timestamp::now();
             site.back_up();
         }

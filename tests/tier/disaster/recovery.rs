@@ -88,6 +88,10 @@ pub fn lose_and_restore(site: &mut Site, workload: Workload, rng: &mut Rng) {
         lost.intact.push(damage(site, &lost.cluster, object, rng));
         lost.repaired = NEVER;
     }
+    if !lost.intact.is_empty() && !options.is_empty() {
+        // Nobody has looked for flipped bits in the earlier points.
+        site.verify(&lost.cluster, &options);
+    }
     if describes {
         site.try_run("group describe billers");
     }
@@ -95,7 +99,8 @@ pub fn lose_and_restore(site: &mut Site, workload: Workload, rng: &mut Rng) {
         assert!(promise.from < lost.repaired, "an intact point is refused");
         restore_partly(site, &lost, &options, &promise);
         lost.intact.iter().rev().for_each(|object| object.restore());
-        site.verify(&lost.cluster);
+        site.verify(&lost.cluster, "");
+        site.verify(&lost.cluster, &options);
         site.replace_cluster(rng);
         restore(site, &lost, &options).expect(0, "");
     }

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard};
 
 use klamm::client::Client;
@@ -167,14 +166,17 @@ impl Site {
         let listed = poll(|| self.brokers.try_run(&command), |output| output.code == 0).text;
         let mut values = serde_json::Deserializer::from_str(&listed).into_iter::<Vec<Value>>();
         let points = values.next().expect(&listed).expect(&listed).into_iter();
-        let points = points.map(|point| Point::at(point["time"].as_str().unwrap()));
+        let points = points.map(|point| Point {
+            time: Timestamp(point["timestamp"].as_i64().unwrap()),
+            option: format!("--at {}", point["time"].as_str().unwrap()),
+        });
         points.filter(|point| point.time > life.began).collect()
     }
 
-    pub fn verify(&self, cluster: &str) -> Output {
+    pub fn verify(&self, cluster: &str, options: &str) -> Output {
         let (mut command, line) = (
             binary::klamm(),
-            format!("backup verify --cluster {cluster}"),
+            format!("backup verify --cluster {cluster} {options}"),
         );
         command.env(URL, &self.bucket.url);
         command.env(KEY_FILE, &self.bucket.key_file);
@@ -191,16 +193,6 @@ impl Drop for Site {
             let _ = fs::rename(&self.bucket.url, kept.join("bucket"));
             let _ = fs::rename(&self.bucket.key_file, kept.join("key"));
             eprintln!("the bucket and its key are in {kept:?}");
-        }
-    }
-}
-
-impl Point {
-    fn at(time: &str) -> Point {
-        let millis = Output::of(Command::new("date"), &format!("+%s%3N --date {time}")).text;
-        Point {
-            time: Timestamp(millis.trim().parse().expect(&millis)),
-            option: format!("--at {time}"),
         }
     }
 }
