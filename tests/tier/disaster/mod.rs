@@ -37,7 +37,8 @@ use actions::{ACTIONS, ALLOWED};
 use site::Site;
 use workload::Workload;
 
-const SEED: u64 = 1;
+/// Its chain is short, and goes from one node to three.
+const SEED: u64 = 10;
 /// Each disaster after the first restores the backup of a restored cluster.
 const DISASTERS_MIN: usize = 2;
 const DISASTERS_MAX: usize = 4;
