@@ -8,8 +8,8 @@ use klamm_harness::damage::Backup;
 
 use crate::brokers::{Brokers, ONE_POINT, SCRUBS};
 use crate::bucket::{Bucket, name_of};
-use crate::poll;
 use crate::topic::*;
+use crate::{PROBLEMS, poll};
 
 const NO_COLLECTION: (&str, &str) = ("KLAMM__REMOTE__GARBAGE_DELAY_MS", "600000");
 
@@ -94,6 +94,38 @@ fn a_copy_of_the_cluster_leaves_the_bucket_to_the_original() {
     // It also keeps the uploaded records, if it was copied before their segment was removed.
     assert!(cloned.offset(LOCAL_START) <= 10);
     assert_eq!(bucket.objects(&topic, ".data"), objects);
+    topic.write_cold(20..30);
+    topic.assert_has(0..30);
+}
+
+#[test]
+fn an_idle_original_stops_a_copy_of_its_volume_before_that_deletes_anything() {
+    let bucket = Bucket::new();
+    let settings = [("KLAMM__REMOTE__GARBAGE_DELAY_MS", "4000")];
+    let [mut original, mut clone] = [(); 2].map(|()| bucket.start(1, &settings));
+    let topic = original.create_tiered("events", "");
+    topic.write_cold(0..20);
+    let objects = bucket.objects(&topic, ".data");
+    // After a restart, the original has no garbage to look for.
+    let copy = stop_and_copy(&mut original);
+    original.node(1).restart();
+    original.await_no_problem();
+    start_from(&copy, &mut clone, &bucket);
+
+    clone.run("topic alter events -c retention.ms=1 --default local.retention.ms");
+    poll(
+        || clone.try_run("backup status --quick").code == PROBLEMS,
+        |is_stopped| {
+            assert_eq!(bucket.objects(&topic, ".data"), objects);
+            *is_stopped
+        },
+    );
+    clone.await_problem("a copy or a later state of this cluster");
+    original.await_problem("a copy or a later state of this cluster");
+    topic.assert_has(0..20);
+
+    clone.kill_all();
+    delete_all(&bucket, ".claim");
     topic.write_cold(20..30);
     topic.assert_has(0..30);
 }

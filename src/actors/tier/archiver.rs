@@ -191,7 +191,7 @@ impl Archiver {
             match work {
                 Work::Nothing | Work::Transfer(_) => return Ok(Outcome::Idle),
                 Work::Register => tiers.register(&own_marker).await?,
-                Work::Withdraw => tiers.withdraw().await?,
+                Work::Withdraw { objection } => tiers.withdraw(objection).await?,
                 Work::Sweep(sweep) => _ = tiers.scrub(sweep).await?,
                 Work::Snapshot => tiers.take_snapshot().await?,
                 Work::WarnOfExpiry => log::warn!(

@@ -1,7 +1,5 @@
 //! Makes sure that no copy of the cluster uses its bucket, and no later state of it has done so.
 
-use std::sync::Arc;
-
 use tokio::sync::oneshot;
 
 use super::archiver::AskClaim;
@@ -15,21 +13,29 @@ impl Tiers {
     /// Fails unless the bucket is still the cluster's alone.
     pub(super) async fn check_bucket(&self) -> Result<Vec<Claim>> {
         let (claims, cluster) = (self.list_claims().await?, &self.node.cluster);
-        let foreign = |image: Arc<MetadataImage>| {
-            let unknown = claims.iter().filter(|it| !image.remote().has_made(**it));
-            Vec::from_iter(unknown.map(|it| format!("{cluster}/{it}")))
+        let foreign = |image: &MetadataImage| {
+            let listed = claims.iter().copied();
+            Vec::from_iter(listed.filter(|claim| !image.remote().has_made(*claim)))
         };
-        if foreign(self.image()).is_empty() {
+        if foreign(&self.image()).is_empty() {
             return Ok(claims);
         }
         // This node's image may only be behind.
-        match &foreign(self.node.controller.current_image().await?)[..] {
-            [] => Ok(claims),
-            paths => Err(TierError::Foreign(format!(
-                "a copy or a later state of this cluster has written to the bucket; \
-                 to give up what that has uploaded, stop it for good and delete {}",
-                paths.join(" and ")
-            ))),
+        let image = self.node.controller.current_image().await?;
+        let foreign = foreign(&image);
+        let paths = Vec::from_iter(foreign.iter().map(|claim| format!("{cluster}/{claim}")));
+        let problem = format!(
+            "a copy or a later state of this cluster has written to the bucket; \
+             to give up what that has uploaded, stop it for good and delete {}",
+            paths.join(" and ")
+        );
+        match foreign
+            .iter()
+            .any(|claim| image.remote().knows_run_of(*claim))
+        {
+            _ if foreign.is_empty() => Ok(claims),
+            true => Err(TierError::Foreign(problem)),
+            false => Err(TierError::Rival(problem)),
         }
     }
 
@@ -65,10 +71,15 @@ impl Tiers {
     }
 
     pub(super) async fn write_claim(&self, claim: Claim) -> Result<()> {
-        let (archive, earlier) = (&self.reader()?.archive, self.check_bucket().await?);
+        self.replace_claims(&self.check_bucket().await?, claim)
+            .await
+    }
+
+    pub(super) async fn replace_claims(&self, earlier: &[Claim], claim: Claim) -> Result<()> {
+        let archive = &self.reader()?.archive;
         self.commit(RemoteCommand::Claim(claim)).await?;
         Ok(archive
-            .replace_claims(&self.node.cluster, &earlier, claim)
+            .replace_claims(&self.node.cluster, earlier, claim)
             .await?)
     }
 }

@@ -154,7 +154,8 @@ impl Job<'_> {
             let written = self.try_write_manifest(name, manifest.clone()).await;
             let epoch = tiers.image().partition(id).map(|it| it.leader_epoch);
             let failure = match written.as_ref().map_err(TierError::failure) {
-                Err(failure) if failure != Failure::Foreign && epoch == Some(self.epoch) => failure,
+                Err(Failure::Foreign | Failure::Rival) => return written,
+                Err(failure) if epoch == Some(self.epoch) => failure,
                 _ => return written,
             };
             tiers.report(Activity::Chore(Chore::Transfer(id)), &written);

@@ -124,6 +124,9 @@ enum TierError {
     /// The bucket isn't the cluster's, or not only.
     #[error("{0}")]
     Foreign(String),
+    /// A copy that was started after this node may be using the bucket.
+    #[error("{0}")]
+    Rival(String),
     /// The store answers, but this node can't write or must not.
     #[error("{0}")]
     ReadOnly(String),
@@ -147,6 +150,7 @@ impl TierError {
         match self {
             TierError::Bucket(BucketError::Unavailable(_)) => Failure::Unavailable,
             TierError::Foreign(_) => Failure::Foreign,
+            TierError::Rival(_) => Failure::Rival,
             TierError::ReadOnly(_) => Failure::ReadOnly,
             TierError::Bucket(_) | TierError::Refused(_) | TierError::Delayed(_) => Failure::Own,
         }

@@ -11,7 +11,7 @@ use super::errands::{Answered, Errand};
 use super::{Result, TierError, Tiers};
 use klamm_engine::metadata::VERSION_OF_TIERING;
 use klamm_engine::metadata::remote::RemoteCommand;
-use klamm_engine::tier::Standing;
+use klamm_engine::tier::{Claim, Standing};
 use klamm_model::{ErrorCode, Refusal, lock};
 use klamm_protocol::peer::Kind;
 use klamm_remote::BucketError;
@@ -129,11 +129,14 @@ impl Tiers {
         Ok(marker)
     }
 
-    pub(super) async fn withdraw(&self) -> Result<(), Refusal> {
+    pub(super) async fn withdraw(&self, objection: Option<Claim>) -> Result<()> {
+        if let Some(objection) = objection {
+            self.replace_claims(&[], objection).await?;
+        }
         let suspected = self
             .commit(RemoteCommand::Suspect { partition: None })
             .await;
-        suspected.and(self.unregister().await)
+        Ok(suspected.and(self.unregister().await)?)
     }
 
     pub(super) async fn unregister(&self) -> Result<(), Refusal> {

@@ -231,6 +231,11 @@ impl RemoteState {
             .any(|it| it.run == claim.run && it.number >= claim.number)
     }
 
+    /// Whether this cluster has made any claim of the same run. A copy that knows the run was taken from its maker.
+    pub fn knows_run_of(&self, claim: Claim) -> bool {
+        self.has_made(Claim { number: 0, ..claim })
+    }
+
     fn add_claim(&mut self, claim: Claim) {
         if !self.has_made(claim) {
             let runs = self.claims.entry(claim.broker).or_default();

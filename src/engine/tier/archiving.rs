@@ -17,7 +17,7 @@ use super::points::Points;
 use super::purges::Purges;
 use super::snapshots::{CHANGE_DELAY_MS, Snapshots};
 use super::{
-    Claims, Cut, KeptPoints, KeyId, LocalLog, PointId, PointRequest, Policy, RemoteLog,
+    Claim, Claims, Cut, KeptPoints, KeyId, LocalLog, PointId, PointRequest, Policy, RemoteLog,
     RestorePoint, Task,
 };
 use crate::metadata::remote::RemoteCommand;
@@ -63,7 +63,10 @@ pub enum Work {
     /// Find the cluster's marker and no foreign claim in the bucket, and commit that.
     Register,
     /// Make all pointers suspect, and unregister.
-    Withdraw,
+    Withdraw {
+        /// To be committed and written first, whatever other claims the bucket has.
+        objection: Option<Claim>,
+    },
     /// Ask for the partition's [`task`](Archiving::task), and do it.
     Transfer(PartitionId),
     /// List a partition's folder.
@@ -115,6 +118,8 @@ pub enum Failure {
     Unavailable,
     /// The bucket isn't the cluster's, or another history of the cluster has written to it.
     Foreign,
+    /// The same, by a node whose start the cluster doesn't know of.
+    Rival,
     /// This node may read the bucket, but not write to it.
     ReadOnly,
     /// Only this chore has a problem.
@@ -124,12 +129,16 @@ pub enum Failure {
 /// What the node believes of its bucket.
 #[derive(Clone, Copy, PartialEq)]
 enum Access {
+    /// It hasn't been open since the start.
+    Unverified,
     Open,
     InDoubt,
     /// It serves only the downloads of a restore.
     ReadOnly,
     /// The cluster is yet to be told.
     Foreign,
+    /// The cluster and its rival are yet to be told.
+    Contested,
     Withdrawn,
 }
 
@@ -153,6 +162,8 @@ pub struct Archiving<Waiter> {
     /// Retention must not trust a clock that has just jumped.
     clock: SettledClock,
     next_tick: Uptime,
+    /// When this node last looked for foreign claims.
+    registered_at: Uptime,
 }
 
 impl Settings {
@@ -169,7 +180,7 @@ impl<Waiter> Archiving<Waiter> {
             claims: Claims::new(settings.broker, run),
             cut: None,
             settings,
-            access: Access::InDoubt,
+            access: Access::Unverified,
             agenda: Agenda::default(),
             collector: Collector::new(now.wall),
             snapshots: Snapshots::default(),
@@ -179,6 +190,7 @@ impl<Waiter> Archiving<Waiter> {
             requested_at: Timestamp::NONE,
             clock: SettledClock::new(now),
             next_tick: now.uptime,
+            registered_at: now.uptime,
         }
     }
 
@@ -239,7 +251,10 @@ impl<Waiter> Archiving<Waiter> {
         let (now, settings) = (view.now.uptime, self.settings);
         self.next_tick = now + settings.tick_ms();
         (self.lagging).retain(|_, (since, _)| now - *since < settings.upload_interval_ms);
-        if !view.image.remote().has_bucket(settings.broker) {
+        // A copy deletes only after the garbage delay, so even an idle original has objected by then.
+        let is_watch_due = view.controller == settings.broker
+            && now - self.registered_at >= settings.garbage_delay_ms / 2;
+        if is_watch_due || !view.image.remote().has_bucket(settings.broker) {
             self.doubt_bucket();
         }
         if self.access != Access::Open {
@@ -263,7 +278,13 @@ impl<Waiter> Archiving<Waiter> {
     fn work(&mut self, chore: Chore, view: &View) -> Option<Work> {
         match chore {
             Chore::Register => Some(Work::Register),
-            Chore::Withdraw => (self.access == Access::Foreign).then_some(Work::Withdraw),
+            Chore::Withdraw => match self.access {
+                Access::Foreign => Some(Work::Withdraw { objection: None }),
+                Access::Contested => Some(Work::Withdraw {
+                    objection: Some(self.claims.objection(view.image.version())),
+                }),
+                _ => None,
+            },
             Chore::Transfer(partition) => Some(Work::Transfer(partition)),
             Chore::Scrub(partition) => self.collector.sweep(partition).map(Work::Sweep),
             Chore::Snapshot => self.snapshots.work(&self.settings, view, self.requested_at),
@@ -281,6 +302,7 @@ impl<Waiter> Archiving<Waiter> {
                 self.lagging.insert(partition, (now, config.clone()));
             }
             (_, Ok(Outcome::Idle)) => {}
+            (Chore::Register, _) => self.registered_at = now,
             (Chore::Transfer(partition), _) | (Chore::Scrub(partition), Err(_)) => {
                 self.collector.add(partition);
             }
@@ -319,18 +341,24 @@ impl<Waiter> Archiving<Waiter> {
         // An outage must not keep the logs reserved.
         self.cut
             .take_if(|_| chore == Chore::Register && failure.is_some());
+        let is_foreign = matches!(failure, Some(Failure::Foreign | Failure::Rival));
         self.access = match (self.access, chore, failure) {
             (_, Chore::Register, None) => Access::Open,
             (_, Chore::Register, Some(Failure::ReadOnly)) => Access::ReadOnly,
-            (Access::InDoubt, Chore::Register, Some(Failure::Foreign)) => {
-                self.agenda.add(Chore::Withdraw);
+            (Access::InDoubt, Chore::Register, Some(Failure::Rival)) => Access::Contested,
+            (Access::Unverified | Access::InDoubt, Chore::Register, _) if is_foreign => {
                 Access::Foreign
             }
-            (Access::Foreign, Chore::Withdraw, None) => Access::Withdrawn,
+            (Access::Foreign | Access::Contested, Chore::Withdraw, None) => Access::Withdrawn,
             // The check waits for the next tick, which slows down the retries if the store answers only listings.
-            (Access::Open, _, Some(Failure::Unavailable | Failure::Foreign)) => Access::InDoubt,
+            (Access::Open, ..) if is_foreign || failure == Some(Failure::Unavailable) => {
+                Access::InDoubt
+            }
             (access, ..) => access,
         };
+        if chore == Chore::Register && matches!(self.access, Access::Foreign | Access::Contested) {
+            self.agenda.add(Chore::Withdraw);
+        }
     }
 
     fn doubt_bucket(&mut self) {

@@ -3,6 +3,9 @@
 //! Before a broker commits or deletes objects, it commits a new claim, and then writes an object with that name. So a claim in the
 //! bucket that the metadata don't have comes from another history, whose objects this one would take for garbage.
 //! However recent a copy of the disks is, it lacks the claim for whatever the original has begun since.
+//!
+//! A copy of an idle cluster has all claims, and may write the next one. The original finds that claim while it is running, and
+//! answers with an *objection*: a claim that stops the copy too.
 
 use std::fmt;
 
@@ -84,6 +87,15 @@ impl<Waiter> Claims<Waiter> {
             self.last.number += 1;
             self.last
         })
+    }
+
+    /// A claim that no copy has made, if that was taken before this version of the metadata. It counts for no waiter.
+    pub(super) fn objection(&self, version: u64) -> Claim {
+        Claim {
+            run: !self.last.run,
+            number: version,
+            ..self.last
+        }
     }
 
     /// Returns the waiters that get this outcome.

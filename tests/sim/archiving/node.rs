@@ -160,7 +160,7 @@ impl Node {
                     }),
                 ]
             }
-            Work::Withdraw => vec![
+            Work::Withdraw { .. } => vec![
                 Step::Commit(RemoteCommand::Suspect { partition: None }),
                 Step::Commit(RemoteCommand::Unregister { broker }),
             ],
