@@ -16,6 +16,8 @@ use crate::{BucketError, Result};
 
 /// How long an entry that isn't read to its end is safe from eviction.
 const PROTECTION: Duration = Duration::from_secs(1);
+/// After this time without a use, an entry's reader has probably left.
+const ABANDONED_AFTER: Duration = Duration::from_secs(5);
 /// How long a failure is the answer, before the store is asked again.
 const FAILURE_AGE_MAX: Duration = Duration::from_secs(1);
 const ROOM_CHECK_INTERVAL: Duration = Duration::from_millis(10);
@@ -46,6 +48,10 @@ struct Entry<V> {
 impl<V> Entry<V> {
     fn is_protected(&self) -> bool {
         !self.slot.initialized() || (!self.is_finished && self.used_at.elapsed() < PROTECTION)
+    }
+
+    fn is_spent(&self) -> bool {
+        self.slot.initialized() && (self.is_finished || self.used_at.elapsed() > ABANDONED_AFTER)
     }
 }
 
@@ -120,6 +126,10 @@ impl<V: Clone + Send + Sync + 'static> Cache<V> {
         }
     }
 
+    pub fn has(&self, key: &Key) -> bool {
+        lock(&self.entries).by_key.contains_key(key)
+    }
+
     /// Whether downloads that nobody waits for yet would leave enough room for others.
     pub fn may_read_ahead(&self) -> bool {
         let entries = lock(&self.entries);
@@ -136,10 +146,9 @@ impl<V: Clone + Send + Sync + 'static> Cache<V> {
             entry.is_finished = true;
         }
         while entries.bytes > self.capacity / 4 {
-            let finished = (entries.by_key.iter()).filter(|(other, entry)| {
-                *other != key && entry.is_finished && entry.slot.initialized()
-            });
-            let Some((oldest, _)) = finished.min_by_key(|(_, entry)| entry.used_at) else {
+            let spent =
+                (entries.by_key.iter()).filter(|(other, entry)| *other != key && entry.is_spent());
+            let Some((oldest, _)) = spent.min_by_key(|(_, entry)| entry.used_at) else {
                 break;
             };
             let oldest = oldest.clone();

@@ -19,6 +19,8 @@ use crate::{Archive, BucketError, Folder, Result};
 
 /// How far ahead of a sequential reader chunks are downloaded.
 const CHUNKS_AHEAD: usize = 8;
+/// How many of these downloads one read starts, so that a reader that soon leaves costs little.
+const STARTS_PER_READ: usize = 2;
 /// What a manifest is expected to take until it is loaded.
 const MANIFEST_BYTES: u64 = 64 << 10;
 /// Chunks and indexes that nobody has read for this long give their memory back.
@@ -281,7 +283,7 @@ impl RemotePartition<'_> {
 
     /// Starts downloads without waiting for them.
     fn read_ahead(&self, from: Offset) {
-        let mut left = CHUNKS_AHEAD;
+        let (mut left, mut starts) = (CHUNKS_AHEAD, 0);
         for object in self.manifest.objects_from(from) {
             // One index more than is needed yet, so that the next object's chunks don't wait for it.
             let index = self.index(object).now_or_never();
@@ -292,8 +294,10 @@ impl RemotePartition<'_> {
                 left -= 1;
                 continue;
             };
+            let path = self.folder_of(object).path_of(object.name);
             for chunk in index.chunks_in(from..object.offsets.end).iter().take(left) {
-                if !self.reader.chunks.may_read_ahead() {
+                starts += usize::from(!self.reader.chunks.has(&(path.clone(), chunk.bytes.start)));
+                if starts > STARTS_PER_READ || !self.reader.chunks.may_read_ahead() {
                     return;
                 }
                 self.chunk(object, chunk).now_or_never();

@@ -12,8 +12,6 @@ use klamm_model::lock;
 
 /// A buffer that isn't needed for this long is freed.
 const IDLE_MAX: Duration = Duration::from_secs(5);
-/// The allocator reuses smaller buffers by itself.
-const REUSED_BYTES_MIN: usize = OBJECT_BYTES / 2;
 
 /// A buffer, after the time of its last use.
 type Spare = (Instant, Vec<u8>);
@@ -25,7 +23,7 @@ pub struct SpareBuffers(Arc<Mutex<Vec<Spare>>>);
 impl SpareBuffers {
     /// An empty buffer with at least this capacity.
     pub fn take(&self, bytes: usize) -> Vec<u8> {
-        let spare = lock(&self.0).pop_if(|_| bytes >= REUSED_BYTES_MIN);
+        let spare = lock(&self.0).pop_if(|_| bytes >= OBJECT_BYTES);
         let mut buffer = spare.map_or_else(Vec::new, |(_, buffer)| buffer);
         buffer.clear();
         buffer.reserve_exact(bytes);

@@ -20,6 +20,8 @@ use klamm_remote::{CHUNK_BYTES, OBJECT_BYTES, ObjectBuilder};
 
 /// How many objects of the full size a node has in memory.
 const OBJECTS_IN_MEMORY: usize = 3;
+/// A larger object gets a buffer of the full size, which is reused. The allocator reuses smaller buffers by itself.
+const REUSED_BYTES_MIN: usize = OBJECT_BYTES / 4;
 /// After this many, a partition commits and lets the others have their turns.
 const OBJECTS_PER_COMMIT: usize = 16;
 
@@ -212,7 +214,11 @@ impl<'a> Packer<'a> {
             self.job.replica.read_stable(self.next).await?.backlog_bytes as usize,
         );
         // With room for what arrives meanwhile.
-        let size = (2 * backlog).clamp(CHUNK_BYTES, OBJECT_BYTES);
+        let wanted = match 2 * backlog {
+            small @ ..REUSED_BYTES_MIN => small,
+            _ => OBJECT_BYTES,
+        };
+        let size = wanted.max(CHUNK_BYTES);
         let memory = job
             .tiers
             .limits
@@ -224,7 +230,7 @@ impl<'a> Packer<'a> {
             &job.folder(),
             job.new_name(ObjectKind::Data),
             self.next.from,
-            size.min(2 * backlog),
+            wanted,
         );
         if job.policy.key.is_some() {
             object.encrypt();
