@@ -137,7 +137,12 @@ def measure_tiering(process: int) -> None:
     row("`klamm consume` of one cold record, ms", round(1000 * median(seconds_for(f"consume cold -n 1 --from {it}") for it in starts)))
     row("Reading one cold partition, MB/s", round(state["end"] * RECORD_BYTES / 1e6 / seconds_for("perf consume --topic cold")))
     compare_p99("reading", *(f"perf consume --topic {topic} --rounds 100000" for topic in ("plain", "cold")))
-    row("Its peak memory after those reads, MiB", peak_mib(process))
+    memory = peak_mib(process)
+    with running(cold):
+        p99_beside("perf consume --topic cold --rounds 100000")
+    row("Its peak memory after those reads, and after reads during uploads, MiB", f"{memory}, {peak_mib(process)}")
+    until(lambda: remote("cold")["local_bytes"] < 165 << 20)
+    state = remote("cold")
     label = f"A new replica with {state['remote_bytes'] / 2**30:.0f} GiB remote and a tail of {state['local_bytes'] >> 20} MiB is in sync, s"
     row(label, f"{seconds_for('topic alter cold -r 2'):.1f}")
 
@@ -168,7 +173,7 @@ def measure_points() -> None:
         subprocess.run([KLAMM, "produce", "small", "--transaction"], input=b"first\n", check=True, capture_output=True)
         for number in range(10):
             klamm(f"{writing(f'many-{number}', partitions * 100)} --partitions {partitions // 10} --batch-records 1")
-        row(f"The first point with {partitions:,} partitions, s", f"{seconds_for('backup now'):.1f}")
+        row(f"The first point with {partitions:,} partitions, s", f"{seconds_for('backup now'):.0f}")
 
         def holds_ms() -> list[float]:
             return [float(it) / 1000 for it in re.findall(r"held commits for (\d+) µs", log.read_text())]
@@ -184,7 +189,8 @@ def measure_points() -> None:
         report = klamm(f"perf latency --topic small --rate 500 --records {int(15_000 * SCALE)} -o json")
         holds = holds_ms()[earlier:]
         row(f"Commits are held for each of {len(holds)} points, ms", f"{median(holds):.1f} ({min(holds):.1f} to {max(holds):.1f})")
-        row("p99 of small writes meanwhile, ms", int(re.findall(r'"p99_us": (\d+)', report)[0]) / 1000)
+        times = (int(re.findall(rf'"{name}_us": (\d+)', report)[0]) / 1000 for name in ("p99", "max"))
+        row("p99 and maximum of small writes meanwhile, ms", ", ".join(f"{time_ms:.1f}" for time_ms in times))
 
 
 def main() -> None:

@@ -2,9 +2,11 @@
 
 import os
 import re
+import sys
 import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from threading import Lock
+from typing import Any
 from urllib.parse import parse_qsl, unquote, urlsplit
 
 DELAY_SECONDS = 0.03
@@ -28,6 +30,11 @@ class Store(ThreadingHTTPServer):
         with self.lock:
             part, self.reserved = self.reserved[:size], self.reserved[size:]
         return part if len(part) == size else memoryview(bytearray(size))
+
+    def handle_error(self, request: Any, client_address: Any) -> None:
+        """Nodes are killed in the middle of their requests."""
+        if not isinstance(sys.exc_info()[1], ConnectionError):
+            super().handle_error(request, client_address)
 
     def serve_in_background(self) -> None:
         """On Linux, only the store's threads get the lower priority."""
