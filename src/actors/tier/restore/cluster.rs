@@ -83,7 +83,8 @@ impl Restoration<'_> {
         match Vec::from_iter(loans.flat_map(|loan| loan.gaps.clone())) {
             gaps if gaps.is_empty() || self.request.partial => Ok(gaps),
             gaps => Err(invalid(format!(
-                "this cluster was restored with --partial, and {}; to fill the gaps, start again with empty disks",
+                "this cluster was restored with --partial, and {}; to fill the gaps, \
+                 start again with empty disks",
                 gaps[0]
             ))),
         }
@@ -130,7 +131,8 @@ impl Restoration<'_> {
         let skipped = &self.request.skipped_topics;
         if self.backup.cluster == self.tiers.node.cluster {
             return Err(invalid(
-                "a cluster can't be restored into itself: use a new cluster, or `klamm topic restore`",
+                "a cluster can't be restored into itself: use a new cluster, \
+                 or `klamm topic restore`",
             ));
         }
         if source.topic_count() == 0 && source.access().users().next().is_none() {
@@ -185,7 +187,8 @@ impl Restoration<'_> {
                 |id| (backlogs.get(&id)).is_some_and(|backlog| backlog.offsets.end == Offset::ZERO);
             if !own.partition_ids().all(is_empty) {
                 return Err(invalid(format!(
-                    "clients have already written to this cluster's own {}: stop them, and delete that topic",
+                    "clients have already written to this cluster's own {}: stop them, \
+                     and delete that topic",
                     own.name
                 ))
                 .into());

@@ -97,7 +97,8 @@ impl Restoration<'_> {
         match Vec::from_iter(expiring.map(|plan| plan.restored.topic.name.clone())) {
             names if names.is_empty() => Ok(plans),
             names => Err(invalid(format!(
-                "retention.ms would at once delete restored records of {}: add --keep-expired or --drop-expired",
+                "retention.ms would at once delete restored records of {}: \
+                 add --keep-expired or --drop-expired",
                 examples(&names, ", ")
             ))
             .into()),
@@ -247,22 +248,27 @@ impl Restoration<'_> {
         let has_removed = starts.max() > Some(Offset::ZERO);
         match (plan.newest(), has_removed, self.request.include_removed) {
             (_, true, true) if !config.cleanup_policy.compacts() => warnings.push(format!(
-                "{name} doesn't begin at offset 0: the bucket no longer has its first records, or never got them"
+                "{name} doesn't begin at offset 0: \
+                 the bucket no longer has its first records, or never got them"
             )),
             (None, true, _) => warnings.push(format!(
-                "{name} is empty, since its records were removed: `klamm topic restore {} --cluster {cluster}` \
+                "{name} is empty, since its records were removed: \
+                 `klamm topic restore {} --cluster {cluster}` \
                  gets them with --include-removed or an earlier --at",
                 original.name
             )),
             (None, false, _) if plan.is_cut => {
-                warnings.push(format!("{name} is empty, since all its records are after --until"));
+                warnings.push(format!(
+                    "{name} is empty, since all its records are after --until"
+                ));
             }
             _ => {}
         }
         if plan.expiry() != Expiry::Nothing {
             warnings.push(format!(
                 "{name} has records beyond its retention.ms, which will be deleted: to keep \
-                 them, delete it and run `klamm topic restore {} --cluster {cluster} --keep-expired`",
+                 them, delete it and run `klamm topic restore {} --cluster {cluster} \
+                 --keep-expired`",
                 original.id
             ));
         }

@@ -11,7 +11,8 @@ use klamm_model::{ClusterId, Refusal, Timestamp, plural};
 use klamm_protocol::restore_backup::Request;
 use klamm_remote::{Archive, Backup, exact_time};
 
-const INCONSISTENT: &str = "this is no restore point, so it isn't consistent: each partition ends at its own last upload, transactions may be split, \
+const INCONSISTENT: &str = "this is no restore point, so it isn't consistent: \
+    each partition ends at its own last upload, transactions may be split, \
     and offsets may be ahead of or behind the records";
 
 impl Tiers {
@@ -63,7 +64,8 @@ impl Tiers {
             let implied = begun.point.filter(|_| !wants_latest);
             if *begun != asked_for(request, &cluster, chosen.or(implied)) {
                 return Err(invalid(format!(
-                    "this cluster was restored with {}; for anything else, start again with empty disks, \
+                    "this cluster was restored with {}; for anything else, \
+                     start again with empty disks, \
                      or use `klamm topic restore --cluster {cluster}`",
                     options_of(begun)
                 ))
@@ -140,7 +142,8 @@ impl Tiers {
         Err(invalid(match &choices[..] {
             [(_, only)] => return Ok(only.clone()),
             [] => format!(
-                "{unknown}the bucket has no backup of another cluster: is remote.url the original's?"
+                "{unknown}the bucket has no backup of another cluster: \
+                 is remote.url the original's?"
             ),
             _ => format!(
                 "{unknown}the original cluster must be named with --cluster: the bucket has {}",
@@ -191,7 +194,8 @@ async fn latest_point(archive: &Archive, cluster: &ClusterId) -> Result<(Backup,
     let point = archive.latest_point(cluster, snapshot.as_ref().ok()).await;
     let point = point.map_err(|error| match TierError::from(error) {
         error if error.is_damage() && snapshot.is_ok() => invalid(format!(
-            "the latest restore point is lost, since {error}: choose an earlier one with --at, or the latest uploads with --latest"
+            "the latest restore point is lost, since {error}: \
+             choose an earlier one with --at, or the latest uploads with --latest"
         ))
         .into(),
         error => error,
@@ -201,7 +205,8 @@ async fn latest_point(archive: &Archive, cluster: &ClusterId) -> Result<(Backup,
         return match snapshot.image.remote().points {
             None => Ok((snapshot, vec![INCONSISTENT.into()])),
             Some(_) => Err(invalid(format!(
-                "cluster {cluster} has never completed a restore point, so it can only be restored with --latest, which may split transactions"
+                "cluster {cluster} has never completed a restore point, \
+                 so it can only be restored with --latest, which may split transactions"
             ))
             .into()),
         };
@@ -210,10 +215,15 @@ async fn latest_point(archive: &Archive, cluster: &ClusterId) -> Result<(Backup,
         .iter()
         .filter(|snapshot| snapshot.image.version() > point.image.version());
     let later = later.flat_map(|snapshot| snapshot.image.topics());
-    let notes = later.filter(|topic| point.image.topic(topic.id).is_none()).map(|topic| {
-        let name = &topic.name;
-        format!("{name} was created after the restore point; to add it, run `klamm topic restore {name} --cluster {cluster}`")
-    });
+    let notes = later
+        .filter(|topic| point.image.topic(topic.id).is_none())
+        .map(|topic| {
+            let name = &topic.name;
+            format!(
+                "{name} was created after the restore point; to add it, \
+                 run `klamm topic restore {name} --cluster {cluster}`"
+            )
+        });
     let notes = notes.collect();
     Ok((point, notes))
 }

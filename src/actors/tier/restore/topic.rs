@@ -109,7 +109,8 @@ impl Restoration<'_> {
                 LastOffsets::Unknown => for_all(Wanted::Unknown),
                 LastOffsets::Unrecorded => {
                     self.notes.push(format!(
-                        "{} may lack its last records: the cluster didn't yet note them when it was deleted",
+                        "{} may lack its last records: \
+                         the cluster didn't yet note them when it was deleted",
                         topic.name
                     ));
                     for_all(Wanted::Uploaded)

@@ -30,14 +30,18 @@ pub async fn run(args: Args) -> Result<(), CliError> {
     if !points.are_taken() {
         let reason = points.answers.missing.into_values().next();
         return Err(CliError::failed(reason.unwrap_or_else(|| {
-            "the cluster takes no restore points: all brokers need remote.url, remote.backup_key_file and this release".into()
+            "the cluster takes no restore points: all brokers need remote.url, \
+             remote.backup_key_file and this release"
+                .into()
         })));
     }
     if !args.execute {
         let explanation = [
-            "This takes a new restore point, and deletes all earlier points and all deleted topics from this cluster's backup.",
+            "This takes a new restore point, \
+             and deletes all earlier points and all deleted topics from this cluster's backup.",
             "Whatever the cluster no longer has can't be restored afterwards.",
-            "A value that compaction hasn't removed yet stays, so first check with `klamm consume` that it is gone.",
+            "A value that compaction hasn't removed yet stays, \
+             so first check with `klamm consume` that it is gone.",
             "",
             "nothing was erased: add --execute",
         ];
@@ -57,7 +61,8 @@ pub async fn run(args: Args) -> Result<(), CliError> {
         .await?;
     if clusters.len() > 1 {
         warn(
-            "the bucket also has the backups of other clusters, which stay: see `klamm backup list`",
+            "the bucket also has the backups of other clusters, which stay: \
+             see `klamm backup list`",
         );
     }
     print(&format!(

@@ -146,7 +146,8 @@ fn text(report: &Report) -> Text {
                 "may lack"
             };
             text.push(format!(
-                "The latest restore point is {time}, {age} ago. It {settings} current topics and settings."
+                "The latest restore point is {time}, {age} ago. \
+                 It {settings} current topics and settings."
             ));
         }
         if let Some(reason) = &point.delay {
@@ -208,10 +209,14 @@ fn verdict(report: &Report) -> String {
     let period = |age_ms: i64| format!(", from the last {}", age(age_ms.max(0)));
     let (offsets, details) = match point {
         _ if !report.backs_up => {
-            return "Backups are off, so the cluster can't be restored from its bucket: set remote.backup_key_file.".into();
+            return "Backups are off, so the cluster can't be restored from its bucket: \
+                set remote.backup_key_file."
+                .into();
         }
         Some(PointReport { time: None, .. }) => {
-            return "A disaster now could lose everything, since there is no restore point yet, or the latest may be damaged.".into();
+            return "A disaster now could lose everything, \
+                since there is no restore point yet, or the latest may be damaged."
+                .into();
         }
         Some(PointReport {
             time: Some(time),
@@ -221,12 +226,15 @@ fn verdict(report: &Report) -> String {
             Some(offsets) => (*offsets, period(Timestamp::now() - *time)),
             None => {
                 return format!(
-                    "A disaster now would lose what was written since the latest restore point{caveat}."
+                    "A disaster now would lose what was written since the latest \
+                     restore point{caveat}."
                 );
             }
         },
         None if report.metadata_saved_at.is_none() => {
-            return "A disaster now could lose everything, since the current metadata aren't backed up.".into();
+            return "A disaster now could lose everything, \
+                since the current metadata aren't backed up."
+                .into();
         }
         None => {
             let period = total.backlog_age_ms.map(period).unwrap_or_default();
