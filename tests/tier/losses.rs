@@ -3,12 +3,13 @@
 use std::fs;
 use std::path::Path;
 
+use klamm::model::Outcome::Commit;
 use klamm_harness::damage::{Backup, Damage};
 
-use crate::PROBLEMS;
 use crate::brokers::HOURLY;
 use crate::bucket::{Bucket, name_of};
 use crate::topic::*;
+use crate::{PROBLEMS, poll};
 
 const NO_SCRUBS: (&str, &str) = ("KLAMM__REMOTE__GARBAGE_DELAY_MS", "600000");
 
@@ -150,4 +151,30 @@ fn a_download_that_meets_a_flipped_bit_ends_the_restore_with_the_objects_name() 
     let failed = brokers.try_run("topic restore orders");
     failed.expect(1, name_of(&object));
     failed.expect(1, "--partial");
+}
+
+#[test]
+fn the_status_fails_from_the_repair_of_a_points_object_until_the_next_point() {
+    let bucket = Bucket::new();
+    let brokers = bucket.start_with_backups(1, &[HOURLY]);
+    let orders = brokers.create("orders", "");
+    brokers.create("payments", "");
+    orders.write_recent(0..10);
+    let mut producer = brokers.producer("slow");
+    brokers.run("backup now");
+    // It delays the next point.
+    producer.write(&["payments"], "late");
+    let object = bucket.objects(&orders, ".data").remove(0);
+    harm(&object, Damage::MissingFile);
+    brokers.await_problem(name_of(&object));
+    let status = poll(
+        || brokers.try_run("backup status"),
+        |status| !status.text.contains(name_of(&object)),
+    );
+    status.expect(PROBLEMS, "the latest may be damaged");
+    bucket.verify().expect(PROBLEMS, name_of(&object));
+
+    producer.end(Commit);
+    brokers.await_no_problem();
+    bucket.verify().expect(0, "intact");
 }

@@ -86,6 +86,11 @@ pub async fn run(args: Args) -> Result<(), CliError> {
             .filter(|problem| !known.contains(problem)),
     );
     let points = PointStatus::gather(&admin, &status.brokers, true).await;
+    if status.backs_up && points.are_taken() && points.time().is_none() {
+        let problem = "there is no restore point yet, or the latest may be damaged: \
+            `klamm backup now` takes one";
+        status.problems.push(problem.into());
+    }
     let restore_point = points
         .latest()
         .filter(|_| points.are_taken())
@@ -214,9 +219,7 @@ fn verdict(report: &Report) -> String {
                 .into();
         }
         Some(PointReport { time: None, .. }) => {
-            return "A disaster now could lose everything, \
-                since there is no restore point yet, or the latest may be damaged."
-                .into();
+            return "A disaster now could lose everything, for the reason below.".into();
         }
         Some(PointReport {
             time: Some(time),
