@@ -4,9 +4,11 @@
 //! worker.
 
 use std::fmt;
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use klamm_harness::damage::files_below;
 use tempfile::TempDir;
 
 const DIRECTORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/stored/fixtures");
@@ -101,6 +103,13 @@ impl Fixture {
         let copy = TempDir::new().unwrap();
         let mut tar = self.tar("--extract", copy.path());
         run(tar.args(["-m", "--strip-components=1", ending.directory()]));
+        // That is how an operator confirms that a data directory has only moved.
+        let mut homes = files_below(copy.path());
+        homes.retain(|file| {
+            file.extension()
+                .is_some_and(|extension| extension == "home")
+        });
+        homes.iter().for_each(|home| fs::remove_file(home).unwrap());
         copy
     }
 
