@@ -170,21 +170,3 @@ fn the_local_part_of_a_lost_object_is_saved_and_the_rest_is_reported() {
     poll(|| topic.fetch(0).error_code, |code| code.is_ok());
     topic.assert_has(0..20);
 }
-
-#[test]
-fn a_lost_object_is_uploaded_again_from_the_only_replica_that_has_its_records() {
-    let bucket = Bucket::new();
-    let mut brokers = bucket.start(3, &[SCRUBS]);
-    (brokers.node(2)).configure(&[("KLAMM__LOG__RETENTION_CHECK_INTERVAL_MS", "3600000")]);
-    brokers.node(2).kill_and_restart();
-    brokers.await_no_problem();
-    let topic = brokers.create_tiered("events", "--replicas 1,2");
-    topic.write_cold(0..10);
-    let [lost] = bucket.objects(&topic, ".data").try_into().unwrap();
-    std::fs::remove_file(&lost).unwrap();
-    poll(|| bucket.objects(&topic, ".data"), |names| names.len() == 1);
-
-    brokers.reassign(&topic, &[1]);
-    brokers.await_no_problem();
-    topic.assert_has(0..10);
-}

@@ -13,7 +13,6 @@ use tokio::time::timeout;
 use super::Tiers;
 use super::cut::CutStep;
 use super::inspection::Inspect;
-use super::reconcile::AskLogStart;
 use super::registration::AskStanding;
 use super::restore::Reach;
 use super::saving::Save;
@@ -43,7 +42,6 @@ impl Tiers {
         self.serve_errands::<Inspect>(handlers);
         self.serve_errands::<AskStanding>(handlers);
         self.serve_errands::<Reach>(handlers);
-        self.serve_errands::<AskLogStart>(handlers);
     }
 
     fn serve_errands<E: Errand>(self: &Arc<Self>, handlers: &Handlers) {

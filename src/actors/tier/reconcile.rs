@@ -3,57 +3,11 @@
 //! The leader's log counts, since clients may have written to it since. The new manifest gets a higher sequence number than any
 //! in the folder, so that a restore finds it, and the others become garbage.
 
-use std::time::Duration;
-
-use futures_util::future::{LocalBoxFuture, ready};
-use serde::{Deserialize, Serialize};
-
-use super::errands::{Answered, Errand};
+use super::Result;
 use super::job::Job;
-use super::{Result, Tiers, storage_error};
-use klamm_engine::metadata::change::Change;
 use klamm_engine::tier::{Manifest, Outcome, Purpose, RemoteLog};
-use klamm_model::{BrokerId, Offset, PartitionId};
-use klamm_protocol::peer::Kind;
+use klamm_model::Offset;
 use klamm_remote::{Listing, RemotePartition};
-
-/// Asks where a replica's own log starts.
-#[derive(Clone, Serialize, Deserialize)]
-pub struct AskLogStart(PartitionId);
-
-impl Errand for AskLogStart {
-    const KIND: Kind = Kind::ASK_LOG_START;
-    const TIMEOUT: Duration = Duration::from_secs(2);
-    type Answer = Offset;
-
-    fn carry_out(self, tiers: &Tiers) -> LocalBoxFuture<'_, Answered<Offset>> {
-        let directory = tiers.node.partitions.current();
-        let start = (directory.by_id(&self.0)).map(|replica| replica.gauges().log_start());
-        Box::pin(ready(start.ok_or_else(|| "it has no replica".into())))
-    }
-}
-
-impl Tiers {
-    /// The earliest start of an in-sync replica's log, and its broker. Each replica applies the local retention by itself.
-    pub(super) async fn longest_log(&self, id: PartitionId) -> Result<(Offset, BrokerId)> {
-        let image = self.image();
-        let in_sync = image
-            .partition(id)
-            .into_iter()
-            .flat_map(|partition| partition.isr.iter());
-        let mut brokers = Vec::from_iter(in_sync.copied());
-        // Earlier releases don't know the question.
-        brokers.retain(|broker| image.takes_points() || *broker == self.node.controller.node);
-        let starts = self.ask_all(&brokers, AskLogStart(id)).await;
-        let starts: Answered<Vec<Offset>> = starts.into_iter().collect();
-        let longest = starts
-            .map_err(storage_error)?
-            .into_iter()
-            .zip(brokers)
-            .min();
-        Ok(longest.ok_or_else(|| storage_error("no replica is in sync"))?)
-    }
-}
 
 impl Job<'_> {
     pub fn last_sequence(&self, listed: &Listing) -> u64 {
@@ -95,9 +49,6 @@ impl Job<'_> {
                 Ok(None) => {}
             }
         }
-        if !is_intact && next.hand_over(committed.as_ref(), &listed).await? {
-            return Ok(Outcome::Finished);
-        }
         match (committed, &remote.manifest) {
             (Some(committed), Some(summary)) if is_intact => {
                 next.publish(Manifest::clone(&committed.manifest), summary.purpose)
@@ -120,35 +71,6 @@ impl Job<'_> {
             _ => return next.discard().await,
         }
         Ok(Outcome::Unfinished)
-    }
-
-    /// Makes a follower the leader, if only its log still has records that the tier has lost. Returns whether it did.
-    async fn hand_over(
-        &self,
-        committed: Option<&RemotePartition<'_>>,
-        listed: &Listing,
-    ) -> Result<bool> {
-        let (partition, own_start) = (self.replica.id(), self.local().start);
-        let tier_start = self.remote.log_start(Offset::ZERO);
-        if self.remote.tier().is_none() || own_start <= tier_start {
-            return Ok(false);
-        }
-        let (start, leader) = self.tiers.longest_log(partition).await?;
-        let has_more = match committed {
-            Some(committed) => (committed.damaged_from(start.max(tier_start), listed).next())
-                .is_some_and(|object| object.offsets.start.max(start) < own_start),
-            None => start <= tier_start,
-        };
-        if has_more {
-            let seen = self.epoch;
-            let change = Change::ChangeLeader {
-                partition,
-                leader,
-                seen,
-            };
-            self.tiers.node.controller.change_one(change).await?;
-        }
-        Ok(has_more)
     }
 
     /// Replaces a tier's damaged objects, as far as the log has their records.

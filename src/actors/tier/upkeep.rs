@@ -45,9 +45,8 @@ impl Tiers {
                 (image, listing) = (current, self.list(id).await?);
                 continue;
             }
-            let has_local_copy = log.tier().is_some() || log.is_copy();
             let is_repairable =
-                has_local_copy && check_from(self.repairable_from(id, log).await).is_err();
+                (self.repairable_from(id, log)).is_some_and(|offset| check_from(offset).is_err());
             if is_repairable && !log.is_suspect {
                 // The leader then uploads the records again.
                 let partition = Some(id);
@@ -58,11 +57,11 @@ impl Tiers {
     }
 
     /// The offset from which the partition's objects could be uploaded again.
-    async fn repairable_from(&self, id: PartitionId, log: &RemoteLog) -> Offset {
+    fn repairable_from(&self, id: PartitionId, log: &RemoteLog) -> Option<Offset> {
         match log.tier() {
-            // The repair waits for a replica that doesn't answer.
-            Some(_) => (self.longest_log(id).await).map_or(Offset::ZERO, |(start, _)| start),
-            None => Offset::ZERO,
+            Some(_) => (self.node.partitions.current().by_id(&id))
+                .map(|replica| replica.gauges().log_start()),
+            None => log.is_copy().then_some(Offset::ZERO),
         }
     }
 

@@ -174,8 +174,6 @@ impl Kind {
     pub const ASK_STANDING: Kind = Kind(26);
     /// Asks whether a node can read the bucket. On the data lane.
     pub const REACH_BUCKET: Kind = Kind(27);
-    /// Asks where a replica's log starts, for the repair of a tier. On the data lane.
-    pub const ASK_LOG_START: Kind = Kind(28);
 }
 
 impl fmt::Display for Kind {
@@ -207,7 +205,6 @@ impl fmt::Display for Kind {
             Kind::INSPECT_OBJECTS => f.write_str("inspect objects"),
             Kind::ASK_STANDING => f.write_str("ask standing"),
             Kind::REACH_BUCKET => f.write_str("reach bucket"),
-            Kind::ASK_LOG_START => f.write_str("ask log start"),
             Kind(other) => write!(f, "kind {other}"),
         }
     }
