@@ -4,7 +4,7 @@ use std::fs;
 use std::ops::{Deref, DerefMut};
 use std::time::Duration;
 
-use klamm::model::{BrokerId, TransactionVersion};
+use klamm::model::{BrokerId, PartitionId, TransactionVersion};
 use klamm::protocol::create_topics;
 use klamm_harness::raw_cluster::RawCluster;
 use klamm_harness::raw_producer::{RawProducer, STATE_PARTITIONS};
@@ -159,6 +159,16 @@ impl Brokers {
         runtime
             .unwrap()
             .block_on(self.0.await_replicas(topic.name, replicas));
+    }
+
+    /// Returns when the node has removed the topic's first segment from its disk, so that a crash doesn't bring it back.
+    pub fn await_removal(&mut self, node: i32, topic: &Topic) {
+        let log = self.node(node).log_dir(PartitionId {
+            topic_id: topic.id,
+            partition: 0,
+        });
+        let first_segment = log.join(format!("{:020}.log", 0));
+        poll(|| first_segment.exists(), |exists| !exists);
     }
 
     /// Returns when retention has run on this node.

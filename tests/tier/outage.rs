@@ -103,6 +103,7 @@ fn a_node_with_another_bucket_uploads_and_deletes_nothing() {
     poll(|| brokers.refusal_of_tiering(), Option::is_none);
     let topic = brokers.create_tiered("events", &format!("--replicas {node}"));
     topic.write_cold(0..10);
+    brokers.await_removal(node, &topic);
     brokers.node(node).configure(&[(URL, &other.url)]);
     brokers.node(node).kill_and_restart();
     topic.write(10..20, old);
@@ -128,6 +129,7 @@ fn a_node_without_the_bucket_leaves_tiered_partitions_to_the_others() {
     poll(|| brokers.refusal_of_tiering(), Option::is_none);
     let topic = brokers.create_tiered("events", &format!("--replicas {node},1"));
     topic.write_cold(0..10);
+    brokers.await_removal(node, &topic);
     brokers.node(node).unset(URL);
     brokers.node(node).kill_and_restart();
     let check = |brokers: &Brokers| brokers.try_run("cluster status --check");
