@@ -105,15 +105,21 @@ impl Examination {
             (damage.since.elapsed(), damage.failed_repairs)
         });
         let (age, failed_repairs) = known.unwrap_or_default();
-        let repair = self.stage(&survey, age);
+        let mut repair = self.stage(&survey, age);
         // Opening a log rebuilds everything but its batches.
-        let helps = !repair.patches.is_empty() || repair.may_cut || survey.gaps.is_empty();
-        let is_promising = helps && failed_repairs < FAILED_REPAIRS_MAX;
+        let helps = |repair: &Repair| {
+            !repair.patches.is_empty() || repair.may_cut || survey.gaps.is_empty()
+        };
+        let is_promising = |repair: &Repair| helps(repair) && failed_repairs < FAILED_REPAIRS_MAX;
         let is_whole = |broker| self.is_complete(broker, &survey, Offset::ZERO);
-        if !is_promising && !self.is_hole(&survey) && self.others().any(is_whole) {
-            return Ok(Verdict::Replaceable);
+        if !is_promising(&repair) && !self.is_hole(&survey) && self.others().any(is_whole) {
+            // That replica may only just have been repaired itself.
+            repair = self.stage(&survey, age);
+            if !is_promising(&repair) {
+                return Ok(Verdict::Replaceable);
+            }
         }
-        if helps {
+        if helps(&repair) {
             node.findings.update(id, |damage| damage.repair = repair);
             return Ok(Verdict::Repairable);
         }
