@@ -2,13 +2,14 @@
 
 use std::fs;
 
+use klamm::client::{ProducerConfig, ProducerRecord};
 use klamm::model::BrokerId;
 use klamm_harness::binary::klamm;
 use klamm_harness::process::Process;
 use klamm_harness::{Cluster, NODES, eventually};
 
 /// Runs a command. Returns whether it succeeded, and what it printed to stdout and stderr.
-fn run(cluster: &Cluster, arguments: &[&str]) -> (bool, String) {
+pub fn run(cluster: &Cluster, arguments: &[&str]) -> (bool, String) {
     let output = klamm()
         .args(arguments)
         .env("KLAMM_BOOTSTRAP", cluster.bootstrap())
@@ -119,4 +120,40 @@ async fn a_drained_broker_gets_no_new_partitions_and_only_then_can_be_unregister
         run(&cluster, &["cluster", "status", "--check"]).0
     });
     assert!(is_used_by_new_topic(&cluster, "again").await);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_removal_continues_while_one_controller_after_the_other_is_killed() {
+    let mut cluster = Cluster::start();
+    let spare = cluster.join();
+    let client = cluster.client().await;
+    cluster.create_on(&client, "orders", &[1, 2, spare.0]).await;
+    let producer = client.producer(ProducerConfig::default());
+    for _ in 0..10 {
+        let record = ProducerRecord::to("orders").value(&[7; 500_000]);
+        producer.send(record).await.unwrap().await.unwrap();
+    }
+    let throttle = |cluster: &Cluster, rate| {
+        let line = format!("topic reassign execute orders --brokers 1,2,3 --throttle {rate}");
+        eventually(&line, || run(cluster, &Vec::from_iter(line.split(' '))).0);
+    };
+    throttle(&cluster, 1_000);
+    let mut command = klamm();
+    command.args(["cluster", "remove", &spare.to_string()]);
+    command.env("KLAMM_BOOTSTRAP", cluster.bootstrap());
+    let mut removal = Process::start(command, false);
+    removal.wait_for_log("still has 1 partition");
+    for _ in 0..3 {
+        let controller = cluster.controller(&client).await;
+        // The command's next request is lost with the controller.
+        cluster.node(controller).pause();
+        cluster
+            .await_fenced(&cluster.client_of(spare).await, controller)
+            .await;
+        cluster.node(controller).kill_and_restart();
+        cluster.await_all_active(&client).await;
+    }
+    throttle(&cluster, 100_000_000);
+    assert!(removal.wait().success(), "{}", removal.log());
+    cluster.await_replicas("orders", &[1, 2, 3]).await;
 }

@@ -232,7 +232,7 @@ impl ControllerHandle {
     }
 
     /// Waits until there may be another active controller, or the present one may be reachable.
-    async fn wait_before_retry(&self, deadline: Instant) -> Result<(), Refusal> {
+    pub(super) async fn wait_before_retry(&self, deadline: Instant) -> Result<(), Refusal> {
         let mut leadership = self.leadership.clone();
         leadership.mark_unchanged();
         tokio::select! {

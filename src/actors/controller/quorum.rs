@@ -20,9 +20,14 @@ impl ControllerHandle {
     /// The state of all voters and observers, as their leader knows it.
     pub async fn quorum(&self) -> Result<Quorum, Refusal> {
         let deadline = Instant::now() + QUORUM_TIMEOUT;
-        match self.active(deadline).await? {
-            ActiveController::Local => self.local_quorum(),
-            ActiveController::Remote(broker) => self.remote_quorum(broker, deadline).await,
+        loop {
+            let quorum = match self.active(deadline).await? {
+                ActiveController::Local => self.local_quorum(),
+                ActiveController::Remote(broker) => self.remote_quorum(broker, deadline).await,
+            };
+            if quorum.is_ok() || self.wait_before_retry(deadline).await.is_err() {
+                return quorum;
+            }
         }
     }
 

@@ -8,6 +8,7 @@ use klamm_client::{Admin, PartitionMetadata, Reassigning, TopicMetadata};
 use klamm_model::{BrokerId, join};
 
 use crate::error::AdminError;
+use crate::patience::patiently;
 use crate::placement::{Brokers, Placement, changed, evacuate};
 use crate::reassignment::{POLL_INTERVAL, Running, current, running};
 
@@ -93,8 +94,8 @@ pub async fn wait(
 ) -> Result<(), AdminError> {
     let (mut reported, mut stalled_since) = (0, None);
     loop {
-        let moving = running(admin).await?;
-        let remaining = remaining(&admin.newest_topics().await?, &moving, broker);
+        let moving = patiently(|| running(admin)).await?;
+        let remaining = remaining(&patiently(|| admin.newest_topics()).await?, &moving, broker);
         if remaining.is_empty() {
             return Ok(());
         }

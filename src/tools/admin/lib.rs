@@ -25,6 +25,7 @@ pub mod brokers;
 pub mod drain;
 mod error;
 pub mod offsets;
+pub mod patience;
 pub mod placement;
 pub mod reassignment;
 pub mod transactions;

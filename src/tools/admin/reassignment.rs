@@ -10,6 +10,7 @@ use klamm_client::{Admin, ClientError, PartitionOutcome, PartitionTarget, Reassi
 use klamm_model::{BrokerId, Collect};
 
 use crate::AdminError;
+use crate::patience::{Interruption, patiently};
 use crate::placement::{Brokers, Placement, balance, changed};
 pub use json::{from_json, to_json};
 pub use throttle::{Throttles, remove_throttles, set_throttle};
@@ -104,7 +105,17 @@ async fn reassign(
     mut report: impl FnMut(PartitionOutcome),
 ) -> Result<(), ClientError> {
     for targets in targets.chunks(REQUEST_PARTITIONS_MAX) {
-        let outcomes = admin.reassign_partitions(targets).await?;
+        let outcomes = patiently(|| async move {
+            let outcomes = admin.reassign_partitions(targets).await?;
+            let mut errors = outcomes
+                .iter()
+                .filter_map(|outcome| outcome.result.as_ref().err());
+            match errors.find(|error| error.is_interruption()) {
+                Some(error) => Err(error.clone()),
+                None => Ok(outcomes),
+            }
+        })
+        .await?;
         outcomes.into_iter().for_each(&mut report);
     }
     Ok(())
@@ -120,10 +131,10 @@ pub async fn wait(
     let mut reported = 0;
     let planned = plan.iter().map(Placement::key).collect_set();
     loop {
-        let moving = running(admin).await?;
+        let moving = patiently(|| running(admin)).await?;
         let left = moving.keys().filter(|key| planned.contains(*key)).count();
         if left == 0 {
-            return states(admin, plan).await;
+            return patiently(|| states(admin, plan)).await;
         }
         if left != reported {
             report(left);

@@ -7,6 +7,7 @@ use super::{Patience, Progress, check_objects};
 use crate::connection::Bootstrap;
 use crate::error::CliError;
 use crate::output::{counted, partitions, print, warn};
+use klamm_admin::patience::patiently;
 use klamm_client::Admin;
 use klamm_inspect::remote::{PointStatus, RemoteStatus};
 use klamm_model::{BrokerId, Offset, Timestamp};
@@ -66,9 +67,9 @@ pub async fn back_up(admin: &Admin, patience: Patience) -> Result<BackedUp, CliE
         asked_at: Instant::now(),
     };
     loop {
-        let status = RemoteStatus::gather(admin, None).await?;
+        let status = patiently(|| RemoteStatus::gather(admin, None)).await?;
         let points = request.renew(admin, &status).await?;
-        let unreported = status.unreported(&admin.list_topics().await?);
+        let unreported = status.unreported(&patiently(|| admin.list_topics()).await?);
         let left = match (request.backlog(&status), unreported.first()) {
             (Some(backlog), _) => backlog,
             (None, Some(partition)) => format!("waiting for the leader of {partition}"),
@@ -86,7 +87,9 @@ pub async fn back_up(admin: &Admin, patience: Patience) -> Result<BackedUp, CliE
                 if !found.is_empty() {
                     let repaired = found.len();
                     found = check_objects(admin).await?.unwrap_or_default();
-                    problems = RemoteStatus::gather(admin, None).await?.problems;
+                    problems = patiently(|| RemoteStatus::gather(admin, None))
+                        .await?
+                        .problems;
                     if found.is_empty() {
                         warn(&format!(
                             "{} had to be repaired",

@@ -7,6 +7,7 @@ use super::{Patience, Progress, any_broker};
 use crate::connection::Bootstrap;
 use crate::error::CliError;
 use crate::output::{counted, inform, partitions, print, warn};
+use klamm_admin::patience::patiently;
 use klamm_client::Admin;
 use klamm_inspect::remote::{PointStatus, RemoteStatus};
 use klamm_inspect::units;
@@ -177,7 +178,7 @@ async fn await_readable(
     let mut damaged_since = None;
     topics.retain(|it| topic.is_none_or(|name| *it.name == *name));
     loop {
-        let status = RemoteStatus::gather(admin, topic).await?;
+        let status = patiently(|| RemoteStatus::gather(admin, topic)).await?;
         let offsets = Vec::from_iter(
             status
                 .partitions

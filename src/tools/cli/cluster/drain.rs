@@ -1,6 +1,7 @@
 //! `klamm cluster drain`: moves all replicas of a broker to other brokers. It succeeds only when the
 //! metadata show no replica on the broker, so a script may remove the machine then.
 
+use klamm_admin::patience::patiently;
 use klamm_admin::placement::{Brokers, Placement};
 use klamm_admin::{AdminError, brokers, drain};
 use klamm_client::{Admin, ClientError};
@@ -53,16 +54,16 @@ pub async fn plan(
     admin: &Admin,
     broker: BrokerId,
 ) -> Result<(Brokers, Vec<Placement>), AdminError> {
-    let mut others = brokers::active(admin).await?;
+    let mut others = patiently(|| brokers::active(admin)).await?;
     others.remove(&broker);
     let others = without_cordoned(bootstrap, admin, others).await;
-    let planned = drain::plan(admin, broker, &others).await?;
+    let planned = patiently(|| drain::plan(admin, broker, &others)).await?;
     Ok((others, planned))
 }
 
 /// Returns whether the broker is cordoned now.
 pub async fn cordon(admin: &Admin, broker: BrokerId) -> Result<bool, CliError> {
-    match brokers::cordon(admin, broker).await {
+    match patiently(|| brokers::cordon(admin, broker)).await {
         Ok(()) => Ok(true),
         // The controller may run an earlier version, or this user may only move partitions.
         Err(error @ ClientError::Refused { .. }) if !error.is_retriable() => {
@@ -78,7 +79,8 @@ pub async fn cordon(admin: &Admin, broker: BrokerId) -> Result<bool, CliError> {
 /// Starts to move the broker's replicas to the others.
 pub async fn start(admin: &Admin, broker: BrokerId, others: &Brokers) -> Result<(), CliError> {
     // Partitions may have been added to the broker before it was cordoned.
-    start_moves(admin, &drain::plan(admin, broker, others).await?).await
+    let planned = patiently(|| drain::plan(admin, broker, others)).await?;
+    start_moves(admin, &planned).await
 }
 
 /// Waits until the broker has no replicas.

@@ -5,10 +5,11 @@ use std::time::{Duration, Instant};
 
 use tokio::time::sleep;
 
+use klamm_admin::patience::{change_patiently, patiently};
 use klamm_admin::placement::{Brokers, changed, evacuate};
 use klamm_admin::{AdminError, brokers, reassignment};
 use klamm_client::Admin;
-use klamm_model::BrokerId;
+use klamm_model::{BrokerId, ErrorCode};
 
 use super::{drain, voter};
 use crate::connection::Bootstrap;
@@ -56,7 +57,7 @@ pub async fn replace(args: Replace) -> Result<(), CliError> {
     if voters.contains(&old) && !voters.contains(&new) {
         voter::add(&admin, new).await?;
     }
-    let mut placed = reassignment::current(&admin).await?;
+    let mut placed = patiently(|| reassignment::current(&admin)).await?;
     placed.retain(|it| it.replicas.contains(&old) && !it.replicas.contains(&new));
     if !placed.is_empty() {
         let moves = changed(&placed, evacuate(&placed, old, &successor)?);
@@ -71,7 +72,10 @@ pub async fn replace(args: Replace) -> Result<(), CliError> {
 async fn await_available(admin: &Admin, node: BrokerId) -> Result<Brokers, CliError> {
     let began = Instant::now();
     while began.elapsed() < START_TIMEOUT {
-        if let Some(entry) = brokers::available(admin).await?.remove_entry(&node) {
+        if let Some(entry) = patiently(|| brokers::available(admin))
+            .await?
+            .remove_entry(&node)
+        {
             return Ok([entry].into());
         }
         sleep(POLL_INTERVAL).await;
@@ -97,7 +101,7 @@ async fn remove_node(bootstrap: &Bootstrap, admin: &Admin, node: BrokerId) -> Re
     if is_voter {
         voter::remove(admin, node).await?;
     }
-    let registered = admin.describe_cluster().await?.brokers;
+    let registered = patiently(|| admin.describe_cluster()).await?.brokers;
     let is_registered = registered.iter().any(|it| it.broker_id == node);
     drain::cordon(admin, node).await?;
     drain::start(admin, node, &others).await?;
@@ -105,13 +109,19 @@ async fn remove_node(bootstrap: &Bootstrap, admin: &Admin, node: BrokerId) -> Re
     if is_voter {
         voter::warn_if_even(admin).await?;
     }
-    if brokers::active(admin).await?.contains_key(&node) {
+    if patiently(|| brokers::active(admin))
+        .await?
+        .contains_key(&node)
+    {
         return print(&format!(
             "stop node {node} now, and then run `klamm cluster remove {node}` to unregister it"
         ));
     }
     if is_registered {
-        admin.unregister_broker(node).await?;
+        change_patiently(ErrorCode::BrokerIdNotRegistered, || {
+            admin.unregister_broker(node)
+        })
+        .await?;
     }
     print(&format!("removed node {node}"))
 }

@@ -9,6 +9,7 @@ use tokio::time::sleep;
 use crate::connection::Bootstrap;
 use crate::error::CliError;
 use crate::output::{Output, Text, counted, inform, partitions, size};
+use klamm_admin::patience::patiently;
 use klamm_client::{Admin, ClientError, PartitionMetadata};
 use klamm_model::{BrokerId, Collect, ErrorCode, Offset};
 use klamm_protocol::describe_integrity::{DAMAGED, Finding, UNCHECKED};
@@ -130,7 +131,11 @@ impl Verification {
     ) -> Result<Response, ClientError> {
         let began = Instant::now();
         loop {
-            let part = self.admin.verify_log(broker, request).await?;
+            let verify = || self.admin.verify_log(broker, request);
+            let part = match broker {
+                Some(_) => verify().await?,
+                None => patiently(verify).await?,
+            };
             let unchecked = part.findings.iter().filter(|it| it.kind == UNCHECKED);
             let unchecked = unchecked.map(|it| it.broker_id).collect_set();
             // Damage may be repaired before the next attempt, and would then go unreported.

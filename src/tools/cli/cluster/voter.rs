@@ -1,19 +1,12 @@
 //! `klamm cluster voter`: changes which nodes vote on the metadata.
 
-use std::time::{Duration, Instant};
-
-use tokio::time::sleep;
-
+use klamm_admin::patience::{change_patiently, patiently};
 use klamm_client::Admin;
-use klamm_model::BrokerId;
+use klamm_model::{BrokerId, ErrorCode};
 
 use crate::connection::Bootstrap;
 use crate::error::CliError;
 use crate::output::{print, warn};
-
-/// How long the voters may be without a leader. Each change of them takes an election.
-const ELECTION_TIMEOUT: Duration = Duration::from_secs(10);
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
@@ -56,30 +49,17 @@ pub async fn warn_if_even(admin: &Admin) -> Result<(), CliError> {
 }
 
 pub async fn add(admin: &Admin, node: BrokerId) -> Result<(), CliError> {
-    admin.add_voter(node).await?;
+    change_patiently(ErrorCode::DuplicateVoter, || admin.add_voter(node)).await?;
     print(&format!("node {node} is now a voter"))
 }
 
 pub async fn remove(admin: &Admin, node: BrokerId) -> Result<(), CliError> {
-    admin.remove_voter(node).await?;
+    change_patiently(ErrorCode::VoterNotFound, || admin.remove_voter(node)).await?;
     print(&format!("node {node} is no longer a voter"))
 }
 
 /// The present voters.
 pub async fn ids(admin: &Admin) -> Result<Vec<BrokerId>, CliError> {
-    let began = Instant::now();
-    loop {
-        match admin.describe_quorum().await {
-            Err(error) if error.is_retriable() && began.elapsed() < ELECTION_TIMEOUT => {
-                sleep(POLL_INTERVAL).await
-            }
-            quorum => {
-                return Ok(quorum?
-                    .current_voters
-                    .iter()
-                    .map(|it| it.replica_id)
-                    .collect());
-            }
-        }
-    }
+    let voters = patiently(|| admin.describe_quorum()).await?.current_voters;
+    Ok(voters.iter().map(|voter| voter.replica_id).collect())
 }
