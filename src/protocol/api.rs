@@ -456,4 +456,6 @@ apis! {
         needs Cluster(Alter);
     RestoreBackup = 1027, restore_backup, message_pack 0..=0,
         needs Cluster(Alter);
+    ChooseLeader = 1028, choose_leader, message_pack 0..=0,
+        needs Cluster(Alter);
 }

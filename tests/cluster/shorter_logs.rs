@@ -135,12 +135,16 @@ async fn with_the_good_replica_away() -> (Cluster, Client) {
     (cluster, client)
 }
 
-async fn return_and_elect_uncleanly(cluster: &mut Cluster, client: &Client) {
+fn return_good_replica(cluster: &mut Cluster) {
     cluster.restart(&NODES[2..]);
     cluster
         .node(NODES[2])
         .wait_for_log("lacks committed records below offset 40");
     await_warning(cluster, "broker 3 ends at offset 40");
+}
+
+async fn return_and_elect_uncleanly(cluster: &mut Cluster, client: &Client) {
+    return_good_replica(cluster);
     let orders = [("orders".to_owned(), 0)];
     let elected = client
         .admin()
@@ -167,6 +171,35 @@ async fn the_records_that_an_unclean_election_gives_up_are_in_the_quarantine() {
         cuts.map(|dir| !files_below(&dir).is_empty()),
         [false, false, true]
     );
+}
+
+#[tokio::test]
+async fn an_operator_sees_what_each_choice_drops_and_names_the_replica() {
+    let (mut cluster, client) = with_the_good_replica_away().await;
+    write(&client, 20..25).await;
+    return_good_replica(&mut cluster);
+    let winner = "An unclean election would choose broker 1.";
+    eventually(winner, || {
+        succeeds(&cluster, &["cluster", "status"]).contains(winner)
+    });
+
+    let elect = ["topic", "elect", "orders", "--unclean"];
+    let shown = succeeds(&cluster, &[&elect[..], &["--dry-run"]].concat());
+    for line in [
+        "Broker 1 (the winner) ends at offset 25. Electing it drops offsets 20 to 39 of broker 3 (20 offsets, at least 20 committed).",
+        "Broker 3 ends at offset 40. Electing it drops offsets 20 to 24 of broker 1 (5 offsets, at least 5 committed), and offsets 20 to 24 of broker 2",
+    ] {
+        assert!(shown.contains(line), "{shown}");
+    }
+    let refused = fails(&cluster, &[&elect[..], &["--replica", "4"]].concat());
+    assert!(
+        refused.contains("Broker 4 has no running replica"),
+        "{refused}"
+    );
+    assert_eq!(cluster.leader_of(&client, "orders", 0).await, None);
+
+    succeeds(&cluster, &[&elect[..], &["--replica", "3"]].concat());
+    assert_heals(&mut cluster, &client, 40).await;
 }
 
 #[tokio::test]

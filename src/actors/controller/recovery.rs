@@ -10,8 +10,9 @@ use super::ControllerHandle;
 use klamm_engine::controller::{Recoveries, SURVEYS_MAX};
 use klamm_engine::metadata::change::{Change, Intent};
 use klamm_engine::metadata::elect_leaders::ElectionType;
-use klamm_engine::metadata::recover_partition::{LogReport, LossOfRecords, Survey};
-use klamm_model::{BrokerId, ErrorCode, PartitionId, TopicPartition, Uptime, plural};
+use klamm_engine::metadata::recover_partition::{Candidates, LogReport, LossOfRecords, Survey};
+use klamm_engine::replica::LogTail;
+use klamm_model::{BrokerId, ErrorCode, PartitionId, Refusal, TopicPartition, Uptime, plural};
 use klamm_protocol::peer::Kind;
 use klamm_raft::Leadership;
 
@@ -81,7 +82,7 @@ impl ControllerHandle {
         });
         for (name, reason) in news.by_ref().take(WARNINGS_MAX) {
             log::warn!(
-                "partition {name} has no leader. {reason} `klamm topic elect --unclean` elects the longest log, which may lack records."
+                "partition {name} has no leader. {reason} `klamm topic elect --unclean --dry-run` shows what the election of each replica would drop."
             );
         }
         if let more @ 1.. = news.count() {
@@ -109,6 +110,40 @@ impl ControllerHandle {
             }
             other => other,
         }
+    }
+
+    /// The reports for an election in a partition without a leader, and the replicas that an operator can choose from. This node
+    /// needn't be the active controller.
+    pub async fn candidates(&self, name: TopicPartition) -> Result<(Survey, Candidates), Refusal> {
+        let deadline = Instant::now() + ANSWER_TIMEOUT;
+        let surveys = self.survey_until(deadline, &[(name, 0)]).await;
+        let survey = surveys
+            .into_iter()
+            .next()
+            .ok_or(ErrorCode::UnknownServerError)?;
+        let image = self.latest_image();
+        let mut candidates = survey.candidates(&image)?;
+        let topic = image.topic_by_name(survey.partition.topic.as_str());
+        let topic = topic.ok_or(ErrorCode::UnknownTopicOrPartition)?;
+        let id = topic.partition_id(survey.partition.partition);
+        for (broker, log) in &mut candidates.logs {
+            if let Some(history) = self.history_of(*broker, id).await {
+                log.epochs = history.epochs;
+            }
+        }
+        Ok((survey, candidates))
+    }
+
+    /// `None` if the broker didn't answer, or runs an earlier release.
+    async fn history_of(&self, broker: BrokerId, id: PartitionId) -> Option<LogTail> {
+        if broker == self.node {
+            let history = self.supervisor.report_history(id);
+            return timeout(ANSWER_TIMEOUT, history).await.ok()?;
+        }
+        let peer = self.peer(broker)?;
+        peer.ask(Kind::REPORT_HISTORY, &id, ANSWER_TIMEOUT)
+            .await
+            .ok()?
     }
 
     /// Asks again while running replicas are still opening their logs.

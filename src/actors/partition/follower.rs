@@ -13,7 +13,8 @@ use super::isolation::readable_to;
 use super::log_epochs::LogEpochs;
 use super::log_keeper::{Cleaning, LogActor, LogKeeper, Synced, refusal, run_blocking};
 use super::messages::{
-    Close, DescribeTail, ListProducers, Read, ReadFrom, ReadReply, Rested, Sleep, Update,
+    Close, DescribeHistory, DescribeTail, ListProducers, Read, ReadFrom, ReadReply, Rested, Sleep,
+    Update,
 };
 use super::planned_read::PlannedRead;
 use super::read_watch::ReadPublisher;
@@ -480,6 +481,15 @@ impl Handler<DescribeTail> for PartitionFollower {
         let LogEnds { end, synced, .. } = self.log_ends();
         let is_durable = synced >= end || self.keeper.settings.commit_rule == CommitRule::Written;
         (is_durable && epoch == self.replica.epoch()).then(tail)
+    }
+}
+
+impl Handler<DescribeHistory> for PartitionFollower {
+    type Result = MessageResult<DescribeHistory>;
+
+    fn handle(&mut self, _: DescribeHistory, _: &mut Self::Context) -> Self::Result {
+        let log = LogEpochs(&self.keeper.log);
+        MessageResult(LogTail::with_history(&log, self.replica.high_watermark()))
     }
 }
 

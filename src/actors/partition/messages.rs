@@ -307,6 +307,11 @@ pub struct ListProducers;
 #[rtype(result = "Option<LogTail>")]
 pub struct DescribeTail(pub LeaderEpoch);
 
+/// Asks a follower for the leader epochs of all its records.
+#[derive(Message)]
+#[rtype(result = "LogTail")]
+pub struct DescribeHistory;
+
 /// Finds the end of a leader epoch. `None` if the log doesn't know the epoch.
 #[derive(Message)]
 #[rtype(result = "Result<Option<EpochEnd>, Refusal>")]

@@ -133,6 +133,11 @@ impl SupervisorHandle {
             let handle = handle.clone();
             async move { Ok(handle.report_logs(ids).await) }
         });
+        let handle = self.clone();
+        handlers.answer(Kind::REPORT_HISTORY, move |id| {
+            let handle = handle.clone();
+            async move { Ok(handle.report_history(id).await) }
+        });
         let supervisor = self.supervisor.clone();
         handlers.answer(Kind::COMPARE_LOGS, move |questions| {
             let supervisor = supervisor.clone();

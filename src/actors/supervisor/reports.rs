@@ -5,6 +5,7 @@ use futures_util::future::join_all;
 
 use super::{Supervisor, SupervisorHandle};
 use klamm_engine::metadata::recover_partition::LogReport;
+use klamm_engine::replica::LogTail;
 use klamm_engine::supervision::Reporting;
 use klamm_model::{Offset, PartitionId};
 
@@ -13,6 +14,24 @@ impl SupervisorHandle {
     pub(crate) async fn report_logs(&self, ids: Vec<PartitionId>) -> Vec<(PartitionId, LogReport)> {
         let reports = self.supervisor.ask(ReportLogs(ids)).await;
         reports.unwrap_or_default()
+    }
+
+    /// A follower's log with all its epochs. It wakes the replica.
+    pub(crate) async fn report_history(&self, id: PartitionId) -> Option<LogTail> {
+        self.supervisor.ask(ReportHistory(id)).await.ok()?
+    }
+}
+
+#[derive(Message)]
+#[rtype(result = "Option<LogTail>")]
+struct ReportHistory(PartitionId);
+
+impl Handler<ReportHistory> for Supervisor {
+    type Result = ResponseFuture<Option<LogTail>>;
+
+    fn handle(&mut self, ReportHistory(id): ReportHistory, _: &mut Self::Context) -> Self::Result {
+        let handle = self.handles.get(&id).cloned();
+        Box::pin(async move { handle?.log_history().await })
     }
 }
 

@@ -122,6 +122,7 @@ handlers! {
     AlterUserScramCredentials => access::alter_user_scram_credentials(cluster),
     ApiVersions => cluster::api_versions(cluster),
     CheckBackup => remote::check_backup(replicas),
+    ChooseLeader => cluster::choose_leader(cluster),
     ConsumerGroupDescribe => groups::consumer_group_describe(coordinators),
     ConsumerGroupHeartbeat => groups::consumer_group_heartbeat(coordinators),
     CreateAcls => access::create_acls(cluster),

@@ -7,13 +7,14 @@ use klamm_model::{Collect, ErrorCode, Refusal};
 use klamm_protocol::api::Needs;
 use klamm_protocol::{
     ApiKey, Request, Response, add_raft_voter, alter_client_quotas, alter_partition_reassignments,
-    alter_replica_log_dirs, alter_roles, alter_user_scram_credentials, check_backup, create_acls,
-    delete_acls, describe_acls, describe_backup, describe_balance, describe_client_metrics,
-    describe_client_quotas, describe_integrity, describe_log_dirs, describe_quorum, describe_roles,
-    describe_traces, describe_user_scram_credentials, erase_backup, inspect_actors,
-    list_config_resources, list_denials, list_partition_reassignments, list_restore_points,
-    readmit_voter, remove_raft_voter, restore, restore_backup, revoke_tokens, start_backup,
-    unregister_broker, unregister_controller, update_features, verify_log,
+    alter_replica_log_dirs, alter_roles, alter_user_scram_credentials, check_backup, choose_leader,
+    create_acls, delete_acls, describe_acls, describe_backup, describe_balance,
+    describe_client_metrics, describe_client_quotas, describe_integrity, describe_log_dirs,
+    describe_quorum, describe_roles, describe_traces, describe_user_scram_credentials,
+    erase_backup, inspect_actors, list_config_resources, list_denials,
+    list_partition_reassignments, list_restore_points, readmit_voter, remove_raft_voter, restore,
+    restore_backup, revoke_tokens, start_backup, unregister_broker, unregister_controller,
+    update_features, verify_log,
 };
 
 /// The most parts of a response that repeat the message, which is much larger than a part of the request.
@@ -94,6 +95,7 @@ refusals! { |error|
     ListDenials(_) => with_error!(error.next(), list_denials::Response),
     ListPartitionReassignments(_) => with_error!(error.next(), list_partition_reassignments::Response),
     DescribeIntegrity(_) => with_error!(error.next(), describe_integrity::Response),
+    ChooseLeader(_) => with_error!(error.next(), choose_leader::Response),
     VerifyLog(_) => with_error!(error.next(), verify_log::Response),
     StartBackup(_) => with_error!(error.next(), start_backup::Response),
     Restore(_) => with_error!(error.next(), restore::Response),

@@ -4,7 +4,9 @@ use super::{Admin, CHANGE_TIMEOUT, check_cluster, check_partition, millis};
 use crate::ClientError;
 use klamm_model::{BrokerId, ErrorCode};
 use klamm_protocol::elect_leaders::{ELECTION_PREFERRED, ELECTION_UNCLEAN};
-use klamm_protocol::{alter_partition_reassignments, elect_leaders, list_partition_reassignments};
+use klamm_protocol::{
+    alter_partition_reassignments, choose_leader, elect_leaders, list_partition_reassignments,
+};
 
 /// The kind of a leader election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -104,6 +106,25 @@ impl Admin {
             }
         }
         Ok(outcomes)
+    }
+
+    /// Tells what the election of each replica of a partition without a leader would drop. With a `leader`, it also elects that
+    /// replica, even if committed records are lost.
+    pub async fn choose_leader(
+        &self,
+        topic: &str,
+        partition: i32,
+        leader: Option<BrokerId>,
+    ) -> Result<choose_leader::Response, ClientError> {
+        let request = choose_leader::Request {
+            topic: topic.to_owned(),
+            partition,
+            leader_id: leader.unwrap_or(BrokerId::NONE),
+        };
+        let mut response = self.change::<choose_leader::Api>(&request).await?;
+        let (code, message) = (response.error_code, response.error_message.take());
+        outcome(topic, partition, code, message).result?;
+        Ok(response)
     }
 
     /// Starts or cancels the reassignment of partitions, each independently of the others.

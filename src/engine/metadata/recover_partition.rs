@@ -66,6 +66,20 @@ impl Survey {
         let found = partition_to_elect_for(image, ElectionType::Unclean, &self.partition);
         found.is_ok_and(|(_, now)| Logs::of(image, now, self).check_running_answered().is_err())
     }
+
+    /// Refused if the partition needs no leader.
+    pub fn candidates(&self, image: &MetadataImage) -> Result<Candidates, Refusal> {
+        let (_, now) = partition_to_elect_for(image, ElectionType::Unclean, &self.partition)?;
+        let logs = Logs::of(image, now, self);
+        Ok(Candidates {
+            logs: logs
+                .candidates()
+                .map(|(id, log)| (id, log.clone()))
+                .collect(),
+            default: logs.default_winner().map(|(id, _)| id),
+            absent: now.replicas.filtered(|id| logs.candidate(*id).is_none()),
+        })
+    }
 }
 
 /// Whether an election may lose committed records.
@@ -75,6 +89,19 @@ pub enum LossOfRecords {
     AsConfigured,
     /// An operator has asked for an unclean election.
     Accepted,
+    /// An operator has asked for the election of this replica.
+    AcceptedFor(BrokerId),
+}
+
+/// The replicas of a partition without a leader, for an operator who has to choose.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Candidates {
+    /// The readable logs of running replicas.
+    pub logs: Vec<(BrokerId, LogTail)>,
+    /// The winner of an unclean election.
+    pub default: Option<BrokerId>,
+    /// The other replicas.
+    pub absent: BrokerList,
 }
 
 /// Why no replica can be elected without the risk of losing records.
@@ -90,6 +117,8 @@ enum Obstacle {
     Ambiguity,
     #[error("The log of broker {0} is the longest, and has to be repaired first.")]
     LongestIsDamaged(BrokerId),
+    #[error("Broker {0} has no running replica whose log can be read.")]
+    NoCandidate(BrokerId),
 }
 
 /// A replica whose log is readable.
@@ -108,19 +137,27 @@ pub fn recover_partition(
     let logs = Logs::of(image, now, survey);
     let waited = match loss {
         LossOfRecords::AsConfigured => logs.check_waited(survey.waited_ms),
-        LossOfRecords::Accepted => logs.check_running_answered(),
+        LossOfRecords::Accepted | LossOfRecords::AcceptedFor(_) => logs.check_running_answered(),
     };
     waited.map_err(|obstacle| logs.refusal(&obstacle))?;
-    let may_lose = loss == LossOfRecords::Accepted || terms.election == Election::Unclean;
-    let mut elected = match (logs.complete(), longest(logs.candidates())) {
-        (Ok(winner), _) => logs.led_by(winner),
-        (Err(_), Some(winner)) if may_lose => {
+    let winner = match loss {
+        LossOfRecords::AcceptedFor(id) => {
+            Some((logs.candidate(id)).ok_or_else(|| logs.refusal(&Obstacle::NoCandidate(id)))?)
+        }
+        _ => logs.default_winner(),
+    };
+    let may_lose = loss != LossOfRecords::AsConfigured || terms.election == Election::Unclean;
+    let mut elected = match (logs.complete(), winner) {
+        (Ok(complete), Some(winner)) if winner == complete => logs.led_by(winner),
+        (_, Some(winner)) if may_lose => {
             let mut elected = logs.led_by(winner);
             elected.eligible_leaders = BrokerList::default();
             elected.outage.unclean_in = now.leader_epoch.next();
             elected
         }
-        (Err(obstacle), _) => return Err(logs.refusal(&obstacle)),
+        (complete, _) => {
+            return Err(logs.refusal(&complete.err().unwrap_or(Obstacle::NoCompleteLog)));
+        }
     };
     elected.outage.recovered_in = now.leader_epoch.next();
     let change = settle(survey.partition.partition, now, elected, &terms);
@@ -153,6 +190,15 @@ impl<'a> Logs<'a> {
     fn candidates(&self) -> impl Iterator<Item = Candidate<'a>> + Clone + '_ {
         let reports = self.reports.iter().copied();
         reports.filter_map(|it| Some((it.broker, it.log.as_ref()?)))
+    }
+
+    fn candidate(&self, id: BrokerId) -> Option<Candidate<'a>> {
+        self.candidates().find(|(broker, _)| *broker == id)
+    }
+
+    /// The complete log, or else the one with the latest last record.
+    fn default_winner(&self) -> Option<Candidate<'a>> {
+        self.complete().ok().or_else(|| longest(self.candidates()))
     }
 
     fn has_answered(&self, id: BrokerId) -> bool {
@@ -306,7 +352,10 @@ impl<'a> Logs<'a> {
             Some(log) => format!("broker {} ends at offset {}", report.broker, log.end),
             None => format!("broker {} is damaged or missing", report.broker),
         });
-        let message = format!("{obstacle} Logs: {}.", list(logs));
+        let mut message = format!("{obstacle} Logs: {}.", list(logs));
+        if let (Some((winner, _)), 2..) = (self.default_winner(), self.candidates().count()) {
+            message += &format!(" An unclean election would choose broker {winner}.");
+        }
         Refusal::new(ErrorCode::EligibleLeadersNotAvailable, message)
     }
 }

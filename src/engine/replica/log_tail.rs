@@ -35,6 +35,28 @@ impl LogTail {
         }
     }
 
+    /// The same with the epochs of all records, so that [`Self::kept_by`] is exact.
+    pub fn with_history(log: &impl Epochs, high_watermark: Offset) -> LogTail {
+        LogTail {
+            high_watermark,
+            ..LogTail::of(log, log.start_offset())
+        }
+    }
+
+    /// The offset where this log is truncated if `leader` is elected. Records whose epochs are unknown count as truncated.
+    pub fn kept_by(&self, leader: &LogTail) -> Offset {
+        let end = self.end.min(leader.end);
+        let changes = self.epochs.iter().chain(&leader.epochs);
+        let ends = changes.map(|(_, from)| *from).chain([end]);
+        let agree = |offset: &Offset| {
+            let epoch = self.epoch_before(*offset);
+            *offset <= end && epoch.is_some() && epoch == leader.epoch_before(*offset)
+        };
+        // What the leader has deleted is no loss.
+        let deleted_to = self.start.max(leader.start).min(self.end);
+        ends.filter(agree).max().unwrap_or(deleted_to)
+    }
+
     /// The epoch of the record before `offset`. `None` if it is deleted, or older than the last committed one.
     pub fn epoch_before(&self, offset: Offset) -> Option<LeaderEpoch> {
         let entry = self.epochs.iter().rfind(|(_, from)| *from < offset);
@@ -64,6 +86,38 @@ impl From<LogSummary> for LogTail {
             high_watermark: log.end,
             end: log.end,
             epochs: Vec::from_iter(last_epoch.map(|epoch| (epoch, log.end + -1))),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn log(offsets: std::ops::Range<i64>, epochs: &[(i32, i64)]) -> LogTail {
+        let epoch = |(epoch, from): &(i32, i64)| (LeaderEpoch(*epoch), Offset(*from));
+        LogTail {
+            start: Offset(offsets.start),
+            high_watermark: Offset(offsets.end),
+            end: Offset(offsets.end),
+            epochs: epochs.iter().map(epoch).collect(),
+        }
+    }
+
+    #[test]
+    fn a_log_is_kept_as_far_as_it_agrees_with_the_leader() {
+        let long = log(0..200, &[(0, 0), (1, 50)]);
+        for (other, kept_of_long, kept_of_other) in [
+            (long.clone(), 200, 200),
+            (log(0..70, &[(0, 0), (1, 50)]), 70, 70),
+            (log(0..105, &[(0, 0), (1, 50), (2, 100)]), 100, 100),
+            (log(0..60, &[(0, 0)]), 50, 50),
+            (log(0..5, &[(2, 0)]), 0, 0),
+            (log(0..0, &[]), 0, 0),
+            (log(300..310, &[(2, 300)]), 200, 300),
+        ] {
+            let kept = (long.kept_by(&other).0, other.kept_by(&long).0);
+            assert_eq!(kept, (kept_of_long, kept_of_other), "{other:?}");
         }
     }
 }

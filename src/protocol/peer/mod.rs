@@ -174,6 +174,10 @@ impl Kind {
     pub const ASK_STANDING: Kind = Kind(26);
     /// Asks whether a node can read the bucket. On the data lane.
     pub const REACH_BUCKET: Kind = Kind(27);
+    /// What a node has measured of itself and of the others.
+    pub const REPORT_HEALTH: Kind = Kind(28);
+    /// Asks for all leader epochs of a replica's log, for an operator who chooses a leader.
+    pub const REPORT_HISTORY: Kind = Kind(29);
 }
 
 impl fmt::Display for Kind {
@@ -205,6 +209,8 @@ impl fmt::Display for Kind {
             Kind::INSPECT_OBJECTS => f.write_str("inspect objects"),
             Kind::ASK_STANDING => f.write_str("ask standing"),
             Kind::REACH_BUCKET => f.write_str("reach bucket"),
+            Kind::REPORT_HEALTH => f.write_str("report health"),
+            Kind::REPORT_HISTORY => f.write_str("report history"),
             Kind(other) => write!(f, "kind {other}"),
         }
     }

@@ -11,7 +11,9 @@ use super::{PartitionHandle, Shared};
 use crate::exit_guard::ExitGuard;
 use crate::handle::{Handle, Unavailable};
 use crate::partition::gate::Position;
-use crate::partition::messages::{Close, Closing, DescribeTail, Rested, Sleep, Update};
+use crate::partition::messages::{
+    Close, Closing, DescribeHistory, DescribeTail, Rested, Sleep, Update,
+};
 use crate::partition::replica::{CorruptionReporter, PartitionGauges, ReplicaContext};
 use crate::partition::{LogLeases, PartitionFollower, PartitionLeader, Partitions};
 use crate::status::{ActorStatus, Kind, Registry, State};
@@ -121,6 +123,12 @@ impl PartitionHandle {
     /// `None` unless a follower runs in this epoch.
     pub(crate) async fn log_tail(&self, epoch: LeaderEpoch) -> Option<LogTail> {
         self.0.follower.ask(DescribeTail(epoch)).await.ok()?
+    }
+
+    /// `None` unless the replica follows. It wakes up for this.
+    pub(crate) async fn log_history(&self) -> Option<LogTail> {
+        let _asker = self.awake(Role::Follower).await.ok()?;
+        self.0.follower.ask(DescribeHistory).await.ok()
     }
 
     async fn command<M>(&self, message: M) -> Result<M::Result, Unavailable>

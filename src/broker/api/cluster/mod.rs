@@ -2,6 +2,7 @@
 
 pub mod add_raft_voter;
 pub mod api_versions;
+pub mod choose_leader;
 pub mod describe_actors;
 pub mod describe_balance;
 pub mod describe_cluster;

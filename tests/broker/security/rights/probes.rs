@@ -104,6 +104,7 @@ probes! {
     CheckBackup => cluster::check_backup,
     EraseBackup => cluster::erase_backup,
     RestoreBackup => cluster::restore_backup,
+    ChooseLeader => cluster::choose_leader,
     VerifyLog => cluster::verify_log,
     ReadmitVoter => cluster::readmit_voter,
     ExplainAccess => cluster::explain_access,

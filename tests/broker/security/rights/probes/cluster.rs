@@ -193,6 +193,10 @@ pub fn restore_backup(asker: &mut Asker, _: &World) {
     asker.ask::<api::restore_backup::Api>("", Default::default());
 }
 
+pub fn choose_leader(asker: &mut Asker, _: &World) {
+    asker.ask::<api::choose_leader::Api>("", Default::default());
+}
+
 pub fn verify_log(asker: &mut Asker, _: &World) {
     asker.ask::<api::verify_log::Api>("", Default::default());
 }
