@@ -1,4 +1,4 @@
-//! Fault injection for chaos tests: stops, panics or stalls an actor or a service, or fills the disk.
+//! Fault injection for chaos tests: stops, panics or stalls an actor or a service, or fills or slows the disk.
 
 use std::future::Future;
 use std::sync::Mutex;
@@ -8,7 +8,7 @@ use actix::prelude::*;
 use tokio::sync::mpsc;
 
 use klamm_model::lock;
-use klamm_storage::fs::full_disk;
+use klamm_storage::fs::{full_disk, slow_disk};
 
 /// A fault of one actor or service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Message)]
@@ -101,6 +101,11 @@ pub enum DiskFault {
     },
     /// Ends [`DiskFault::Fill`].
     Free,
+    /// Each sync takes longer, until another delay is injected.
+    Slow {
+        /// In milliseconds.
+        delay_ms: u64,
+    },
 }
 
 impl DiskFault {
@@ -109,6 +114,7 @@ impl DiskFault {
         match self {
             DiskFault::Fill { room_bytes } => full_disk::fill(room_bytes),
             DiskFault::Free => full_disk::free(),
+            DiskFault::Slow { delay_ms } => slow_disk::set_delay_ms(delay_ms),
         }
     }
 }

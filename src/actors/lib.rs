@@ -22,11 +22,13 @@
 //! reports their end. Long-lived tasks that belong to no actor are [`service`]s.
 
 pub mod balance;
+pub mod client_sockets;
 pub mod controller;
 pub mod coordinator;
 pub mod exit_guard;
 pub mod group_coordinator;
 pub mod handle;
+pub mod health;
 pub mod integrity;
 pub mod latency;
 pub mod log_dir;

@@ -49,6 +49,8 @@ section! {
         broker_heartbeat_interval_ms: u64 = 100,
         /// KIP-631's `broker.session.timeout.ms`: a broker that is silent for longer is fenced.
         broker_session_timeout_ms: u64 = 1_000,
+        /// A node that takes at least this long, and three times as long as its peers, is slow. 0 turns that off.
+        slow_node_ms: u32 = 100,
         /// Kafka's `replica.selector.class`.
         replica_selector: ReplicaSelector = ReplicaSelector::Leader,
         /// Whether a new cluster balances itself, until the dynamic config `balance.mode` is set.

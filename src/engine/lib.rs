@@ -9,6 +9,7 @@ pub mod controller;
 pub mod coordinator;
 pub mod fetch_session;
 pub mod group;
+pub mod health;
 pub mod metadata;
 pub mod pattern;
 pub mod quota;

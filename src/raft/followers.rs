@@ -101,6 +101,13 @@ impl Followers {
         following + 1 > voters / 2
     }
 
+    /// Whether the chosen ones are a majority of all voters, without this one.
+    pub fn are_majority(&self, is_chosen: impl Fn(NodeId) -> bool) -> bool {
+        let inner = lock(&self.inner);
+        let chosen = inner.followers.keys().filter(|voter| is_chosen(**voter));
+        2 * chosen.count() > inner.followers.len() + 1
+    }
+
     fn update(&self, term: u64, voter: NodeId, change: impl FnOnce(&mut Follower)) {
         let mut inner = lock(&self.inner);
         if term > inner.term {

@@ -24,6 +24,7 @@ use super::proposer::{Answer, ChangeKind, PROPOSAL_BYTES_MAX, QUEUED_MAX, Queued
 use super::quorum::{Quorum, QuorumView};
 use super::roles::Node;
 use super::rollback::check_sole_voter;
+use super::rpc::broker_id;
 use super::rpc::{node_id, other_seeds, voters};
 use super::server::{INCOMING_MAX, IncomingRpc};
 use super::storage::{Storage, TREE};
@@ -239,6 +240,24 @@ impl Raft {
             Leadership::Leader { term } => self.view.quorum(term),
             Leadership::Follower { .. } => None,
         }
+    }
+
+    /// Lets the leader and its followers take this much longer than usual before the leader is replaced.
+    pub fn set_slack(&self, slack: Duration) {
+        if let Some(storage) = self.view.storage.upgrade() {
+            storage.patience.set_slack(slack);
+        }
+    }
+
+    /// Names the nodes that could take over because this one is slow, or none if it isn't. If they are a majority of the voters,
+    /// this node lets them elect a leader among themselves. Returns whether it is doing that now.
+    pub fn set_successors(&self, successors: &[BrokerId]) -> bool {
+        let Some(storage) = self.view.storage.upgrade() else {
+            return false;
+        };
+        let is_successor = |voter| broker_id(voter).is_some_and(|id| successors.contains(&id));
+        (storage.patience).set_should_hand_over(self.view.followers.are_majority(is_successor));
+        storage.patience.is_handing_over()
     }
 
     /// The latest voters that this node knows of, which may not be committed yet. `None` while the founders vote.

@@ -16,6 +16,7 @@ use super::Leadership;
 use super::codec::LogBatch;
 use super::followers::Followers;
 use super::handle::Core;
+use super::patience::Patience;
 use super::rpc::broker_id;
 use super::storage::Storage;
 
@@ -34,6 +35,7 @@ pub(super) struct LeadershipPublisher<'a> {
     /// How long a voter's answer counts towards the majority.
     pub majority_timeout: Duration,
     pub heartbeat: Duration,
+    pub patience: &'a Patience,
     pub leadership: &'a watch::Sender<Leadership>,
 }
 
@@ -85,14 +87,19 @@ impl LeadershipPublisher<'_> {
 
     fn has_majority(&self, term: u64) -> bool {
         let now = Instant::now();
-        let since = now.checked_sub(self.majority_timeout).unwrap_or(now);
+        let since = now
+            .checked_sub(self.majority_timeout + self.patience.slack())
+            .unwrap_or(now);
         self.followers.majority_since(term, since)
     }
 
     /// Commits and applies an empty entry. Returns whether that succeeded.
     async fn barrier(&self) -> bool {
         let write = write_empty_entry(&self.core);
-        matches!(timeout(BARRIER_TIMEOUT, write).await, Ok(true))
+        matches!(
+            timeout(BARRIER_TIMEOUT + self.patience.slack(), write).await,
+            Ok(true)
+        )
     }
 }
 

@@ -17,6 +17,7 @@
 //! | `proposer` | writes proposals, several in one log entry |
 //! | `pre_vote` | allows an election only if a majority has no leader |
 //! | `succession` | replaces a leader at once when its process has exited |
+//! | `patience` | waits longer while all nodes are slow, and lets a slow leader hand over |
 //! | `leadership` | publishes leadership once the leader has committed an entry of its own |
 //! | `commit_notifier` | tells followers at once what is committed |
 //! | `log` | hard state and log entries on disk |
@@ -73,6 +74,7 @@ mod network;
 mod observer;
 mod observers;
 mod offline;
+mod patience;
 mod pre_vote;
 mod progress;
 mod proposer;

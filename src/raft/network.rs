@@ -147,6 +147,9 @@ impl Network {
             // taking over.
             return Err(anyhow!("the metadata disk is unresponsive"));
         }
+        if !self.storage.patience.may_send(request.term) {
+            return Err(anyhow!("this node hands over its leadership"));
+        }
         let ours = LeaderLog {
             log: self.storage.log(),
             applied: self.storage.state().applied(),

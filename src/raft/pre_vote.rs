@@ -110,11 +110,11 @@ impl LeaderContact {
         self.last_contact.send_replace(LastContact::default());
     }
 
-    /// The answer to a voter that wants to start an election.
-    pub fn status(&self, leadership: Leadership) -> Lead {
+    /// The answer to a voter that wants to start an election. A leader may be silent for `slack` longer than usual.
+    pub fn status(&self, leadership: Leadership, slack: Duration) -> Lead {
         let LastContact { leader, any } = *self.last_contact.borrow();
         let leads = matches!(leadership, Leadership::Leader { .. });
-        let is_recent = |at: Instant| at.elapsed() < self.heartbeat * HEARTBEATS_MISSED;
+        let is_recent = |at: Instant| at.elapsed() < self.heartbeat * HEARTBEATS_MISSED + slack;
         let refuses_for = any.filter(|_| !leads).map_or(Duration::ZERO, |at| {
             (self.election_timeout_min + MARGIN).saturating_sub(at.elapsed())
         });
@@ -176,10 +176,10 @@ impl PreVote<'_> {
         }
     }
 
-    /// False while this voter may lack entries that it has acknowledged.
+    /// False while this voter may lack entries that it has acknowledged, or hands over its leadership.
     pub fn may_stand(&self) -> bool {
-        let log = self.client.storage.log();
-        log.progress().may_vote_for(log.last())
+        let (log, patience) = (self.client.storage.log(), &self.client.storage.patience);
+        log.progress().may_vote_for(log.last()) && !patience.is_handing_over()
     }
 
     /// Waits until a majority, this voter included, has no leader. Returns how long some of them

@@ -204,21 +204,22 @@ impl Proposer<'_> {
     }
 
     async fn write_as_leader(&self, batch: &LogBatch) -> Answer {
-        let deadline = Instant::now() + WRITE_TIMEOUT;
+        let deadline = Instant::now() + WRITE_TIMEOUT + self.storage.patience.slack();
         let mut attempts = 0;
         while Instant::now() < deadline {
             attempts += 1;
             let request = ClientWriteRequest::new(batch.clone());
-            match timeout(ATTEMPT_TIMEOUT, self.core.client_write(request)).await {
+            let limit = ATTEMPT_TIMEOUT + self.storage.patience.slack();
+            match timeout(limit, self.core.client_write(request)).await {
                 Ok(Ok(_)) => return Ok(self.images.borrow().clone()),
                 Ok(Err(ClientWriteError::ForwardToLeader(_, leader))) if attempts == 1 => {
                     let leader = leader.and_then(broker_id);
                     return Err(ProposeError::NotLeader { leader });
                 }
                 Ok(Err(_)) => return Err(ProposeError::Unknown),
-                Err(_) => log::warn!(
-                    "a metadata change wasn't committed within {ATTEMPT_TIMEOUT:?}; retrying"
-                ),
+                Err(_) => {
+                    log::warn!("a metadata change wasn't committed within {limit:?}; retrying")
+                }
             }
         }
         Err(ProposeError::Unknown)

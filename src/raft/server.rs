@@ -78,7 +78,8 @@ impl Server<'_> {
                 return self.feed.serve(envelope, request.answer);
             }
             Ok(envelope) if matches!(envelope.message, Request::Greet) => {
-                let lead = self.leader_contact.status(*self.leadership.borrow());
+                let slack = self.client.storage.patience.slack();
+                let lead = self.leader_contact.status(*self.leadership.borrow(), slack);
                 answer_greeting(self.client, &envelope, lead)
             }
             // The sender was removed, and nobody has been elected without this node. If async-raft stepped down, it could

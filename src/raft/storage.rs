@@ -27,6 +27,7 @@ use super::RaftError;
 use super::codec::encode;
 use super::directory::Directory;
 use super::log::{Log, LogPosition};
+use super::patience::Patience;
 use super::pre_vote::PreVoteRequests;
 use super::rpc::{LogEntry, broker_id};
 use super::snapshot::Snapshots;
@@ -78,6 +79,7 @@ pub(super) struct Storage {
     /// The size of the log entries that the latest snapshot covers.
     covered_bytes: AtomicU64,
     pre_vote_requests: PreVoteRequests,
+    pub patience: Patience,
     repeats_election: AtomicBool,
     /// Whether the lack of room is already logged.
     lacks_room: AtomicBool,
@@ -145,6 +147,7 @@ impl Storage {
             snapshot_index: AtomicU64::new(snapshot.position.index),
             covered_bytes: AtomicU64::new(covered_bytes),
             pre_vote_requests: PreVoteRequests::default(),
+            patience: Patience::default(),
             repeats_election: AtomicBool::new(false),
             lacks_room: AtomicBool::new(false),
             closing: CancellationToken::new(),
@@ -324,7 +327,7 @@ impl Storage {
     /// Whether a write takes so long that another voter should lead.
     pub fn hangs(&self) -> bool {
         let since = *self.writes_since.borrow();
-        since.is_some_and(|since| since.elapsed() > DISK_TIMEOUT)
+        since.is_some_and(|since| since.elapsed() > DISK_TIMEOUT + self.patience.slack())
     }
 
     /// Applies entries from this node's own log up to the index `committed`.

@@ -228,6 +228,7 @@ impl<'a> Voter<'a> {
             followers: view.followers.clone(),
             majority_timeout: settings.election_timeout_max,
             heartbeat: settings.heartbeat,
+            patience: &storage.patience,
             leadership: &channels.leadership,
         };
         let commit_notifier = CommitNotifier {

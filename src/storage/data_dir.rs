@@ -10,6 +10,7 @@
 //! <data>/runs              the last runs that have tried to register
 //! <data>/replica-table     the summaries of closed logs, see [`super::replica_table`]
 //! <data>/audit-backlog     audit events of changes that their topic may not have yet
+//! <data>/disk-probe        written to time the disk, see [`DiskProbe`]
 //! <data>/journal/          copies of the latest appends, see [`super::journal`]
 //! <data>/logs/<topic id>-<partition>/
 //! <data>/witnesses/<topic id>-<partition>        marker files, see [`super::log_marker`]
@@ -27,6 +28,7 @@ mod checked;
 mod error;
 mod identity;
 mod layout;
+mod probe;
 mod registration;
 
 use std::collections::BTreeSet;
@@ -50,6 +52,7 @@ pub use error::DataDirError;
 pub(crate) use error::storage;
 pub use identity::Identity;
 pub(crate) use layout::Layout;
+pub use probe::DiskProbe;
 pub use registration::Registration;
 
 const LOCK_FILE: &str = "lock";

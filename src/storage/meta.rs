@@ -219,6 +219,8 @@ impl Shared {
             numbered.map_err(|error| self.fail(error))?;
             number
         };
+        #[cfg(feature = "chaos")]
+        crate::fs::slow_disk::delay_sync();
         self.db.flush().map_err(|error| self.fail(error))?;
         self.file
             .sync_data()

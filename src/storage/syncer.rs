@@ -199,6 +199,11 @@ static SYNC_SECONDS: LazyLock<Option<Histogram>> = LazyLock::new(|| {
     .ok()
 });
 
+/// How many syncs of logs have ended in this process.
+pub fn completed_syncs() -> u64 {
+    SYNC_SECONDS.as_ref().map_or(0, Histogram::get_sample_count)
+}
+
 fn observe_sync(began: Instant) {
     if let Some(seconds) = SYNC_SECONDS.as_ref() {
         seconds.observe(began.elapsed().as_secs_f64());

@@ -1,13 +1,18 @@
 //! A broker that can't open any more files. Requests that need one are refused, all others are served, and everything
 //! works again when files can be opened.
 
+use std::net::TcpStream;
+
 use klamm::model::ErrorCode;
 use klamm_harness::batches::batch;
 use klamm_harness::requests::ACKS_ALL;
+use klamm_harness::wire::Wire;
 use klamm_harness::{Setup, eventually};
 
 /// More than making a topic with a partition needs.
 const SPARE_MAX: u64 = 8;
+const LOW_LIMIT: usize = 256;
+const PARTITIONS: i32 = 160;
 
 #[test]
 fn a_broker_that_runs_out_of_descriptors_anywhere_in_making_a_topic_goes_on_when_it_has_some() {
@@ -37,4 +42,59 @@ fn a_broker_that_runs_out_of_descriptors_anywhere_in_making_a_topic_goes_on_when
     for spare in 0..SPARE_MAX {
         assert!(!wire.read_all(&format!("topic-{spare}"), 0).is_empty());
     }
+}
+
+fn write_to_each(wire: &mut Wire, value: &str) {
+    for partition in 0..PARTITIONS {
+        eventually("the partition takes a record", || {
+            let produced = wire.produce("orders", partition, ACKS_ALL, batch(&[value]));
+            produced.error_code.is_ok()
+        });
+    }
+}
+
+#[test]
+fn a_broker_with_few_descriptors_recovers_many_indexed_logs_and_finds_no_damage() {
+    let setup = Setup::new().with("log.scrub_interval_ms", 100);
+    let broker = setup.start_with_open_files(LOW_LIMIT);
+    let mut wire = broker.connect();
+    wire.create_topic("orders", PARTITIONS, &[]);
+    let value = "x".repeat(5_000);
+    (0..3).for_each(|_| write_to_each(&mut wire, &value));
+    broker.kill();
+
+    let broker = setup.start_with_open_files(LOW_LIMIT);
+    let mut wire = broker.connect();
+    write_to_each(&mut wire, &value);
+    for partition in 0..PARTITIONS {
+        assert_eq!(broker.connect().read_all("orders", partition).len(), 4);
+    }
+    let log = broker.log();
+    assert!(!log.contains("Too many open files"), "{log}");
+    broker.stop();
+}
+
+#[test]
+fn a_flood_of_connections_leaves_descriptors_for_the_logs() {
+    let broker = Setup::new().start_with_open_files(LOW_LIMIT);
+    let mut wire = broker.connect();
+    wire.create_topic("before", 1, &[]);
+    let connect = |_| TcpStream::connect(broker.address).unwrap();
+    let _flood = Vec::from_iter((0..LOW_LIMIT).map(connect));
+    broker.wait_for_log("too few file descriptors are left");
+    wire.create_topic("meanwhile", 8, &[]);
+    wire.append("meanwhile", &["a"]);
+    broker.stop();
+}
+
+#[test]
+fn the_scrubber_does_not_take_a_lack_of_descriptors_for_damage() {
+    let broker = Setup::new().with("log.scrub_interval_ms", 10).start();
+    let mut wire = broker.connect();
+    wire.create_topic("orders", 1, &[]);
+    wire.append("orders", &["a"]);
+    broker.limit_open_files(0);
+    let complaint = broker.wait_for_log("partition orders-0: scrubbing");
+    assert!(!complaint.contains("damage"), "{complaint}");
+    wire.append("orders", &["b"]);
 }

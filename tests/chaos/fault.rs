@@ -21,6 +21,7 @@ use crate::disk_fault::DiskFault;
 use crate::groups::{COORDINATORS, OFFSETS_TOPIC};
 use crate::guest::{GUEST, Visit};
 use crate::queue;
+use crate::sickness::Sickness;
 use crate::store::StoreFault;
 use crate::transactions::SOURCE;
 
@@ -102,9 +103,10 @@ pub enum Fault {
     /// A fourth node joins, gets replicas, and leaves again.
     Visit(Box<Visit>),
     Disk(Box<DiskFault>),
+    Sickness(Sickness),
 }
 
-/// An additional event while a disk is full.
+/// An additional event while a disk is full or a node is sick.
 #[derive(Clone, Copy, Debug)]
 pub enum Meanwhile {
     Nothing,
@@ -147,11 +149,13 @@ impl fmt::Display for Fault {
 }
 
 impl Fault {
-    /// One in eight is the visit of a fourth node, and one in four a bad disk. Both may contain other faults.
+    /// One in eight is the visit of a fourth node, and one in four a bad disk. Both may contain other faults. One in
+    /// eight is a sick node.
     pub fn random(rng: &mut Rng) -> Fault {
         match rng.below(8) {
             0 | 1 => Fault::Disk(Box::new(DiskFault::random(rng))),
             2 => Fault::Visit(Box::new(Visit::random(rng))),
+            3 => Fault::Sickness(Sickness::random(rng)),
             _ => Fault::random_brief(rng),
         }
     }
@@ -288,7 +292,7 @@ impl Fault {
             }
             Fault::Delay(target, delay, duration) => {
                 let target = target.find(testbed).await;
-                delay_links(&testbed.network, target, *delay);
+                testbed.network.delay(target, *delay);
                 sleep(*duration).await;
                 testbed.network.heal();
             }
@@ -332,6 +336,7 @@ impl Fault {
                 Box::pin(next.inject(testbed)).await;
             }
             Fault::Visit(visit) => Box::pin(visit.happen(testbed)).await,
+            Fault::Sickness(sickness) => sickness.inject(testbed).await,
             Fault::Disk(fault) => Box::pin(fault.inject(testbed)).await,
         }
     }
@@ -447,14 +452,6 @@ fn lose_power(cluster: &mut Cluster, seed: u64) {
         );
     }
     cluster.restart(&all);
-}
-
-fn delay_links(network: &Network, node: BrokerId, delay: Duration) {
-    network.on_each_link(node, |proxy| {
-        for direction in DIRECTIONS {
-            proxy.delay(direction, delay);
-        }
-    });
 }
 
 fn corrupt_links(network: &Network, node: BrokerId, corruption: Corruption) {

@@ -6,6 +6,7 @@
 //! |---|---|
 //! | `fault` | the faults, and how they are injected |
 //! | `disk_fault` | damaged, restored and empty disks |
+//! | `sickness` | slow disks and links, starved processes, and low limits of open files |
 //! | `guest` | a fourth node that joins and leaves |
 //! | `power_loss` | removes what was never synced |
 //! | `readers` | clients that read all the time, and remember what they read |
@@ -50,6 +51,7 @@ mod postgresql_server;
 mod power_loss;
 mod queue;
 mod readers;
+mod sickness;
 mod store;
 mod transactions;
 
@@ -64,7 +66,9 @@ use klamm_harness::mixed_writers::{MixedWriters, ONE_REQUEST, PARTITIONS, TOPIC}
 use klamm_harness::network::Network;
 use klamm_harness::raw_producer::STATE_PARTITIONS;
 use klamm_harness::rng::Rng;
-use klamm_harness::{Cluster, Connect, EAGER_BALANCER, NODES, WAIT_MAX, env_number};
+use klamm_harness::{
+    Cluster, Connect, EAGER_BALANCER, FINDS_SLOW_NODES, NODES, WAIT_MAX, env_number,
+};
 use tokio::task::block_in_place;
 use tokio::time::sleep;
 
@@ -78,6 +82,7 @@ use guest::Visit;
 use member_fault::MemberFault;
 use queue::Queue;
 use readers::{Readers, Seen};
+use sickness::Sickness;
 use transactions::Transactions;
 
 /// Records of each writer that are acknowledged between two faults.
@@ -181,6 +186,16 @@ async fn no_fault_loses_an_acknowledged_record_and_the_cluster_recovers() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "a long run: just chaos-disks"]
 async fn one_bad_disk_after_the_other_loses_nothing() {
+    with_only_writers(|rng| Fault::Disk(Box::new(DiskFault::random(rng)))).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "a long run of .ci/full"]
+async fn one_sick_node_after_the_other_loses_nothing() {
+    with_only_writers(|rng| Fault::Sickness(Sickness::random(rng))).await;
+}
+
+async fn with_only_writers(random_fault: impl Fn(&mut Rng) -> Fault) {
     let mut rng = Rng::from_environment();
     let files = tempfile::tempdir().unwrap();
     let mut testbed = start_testbed(files.path(), None).await;
@@ -192,7 +207,7 @@ async fn one_bad_disk_after_the_other_loses_nothing() {
     let readers = Readers::start(&testbed.cluster, TOPIC).await;
     let (begun, mut faults) = (Instant::now(), 0);
     while begun.elapsed().as_secs() < env_number("KLAMM_CHAOS_SECONDS", SECONDS) {
-        let fault = DiskFault::random(&mut rng);
+        let fault = random_fault(&mut rng);
         println!("{:6.1} s: {fault:?}", begun.elapsed().as_secs_f64());
         fault.inject(&mut testbed).await;
         writers.await_all(RECORDS_BETWEEN).await;
@@ -235,6 +250,7 @@ async fn start_testbed(files: &Path, bucket: Option<Bucket>) -> Testbed {
             &[
                 ("RUST_LOG", "error"),
                 // Small, so that some faults happen while a segment is rolled.
+                FINDS_SLOW_NODES,
                 ("KLAMM__LOG__SEGMENT_BYTES", "1048576"),
                 // Low, so that logs change between the journal and their own syncs.
                 ("KLAMM__LOG__JOURNAL_MIN_LOGS", "6"),

@@ -1,57 +1,70 @@
 //! A node whose disk doesn't respond any more, without an error.
 
-use klamm::client::{ProducerConfig, ProducerRecord};
-use klamm_harness::Cluster;
+use std::time::Instant;
+
+use klamm_harness::history::{Copies, check};
+use klamm_harness::mixed_writers::{MixedWriters, ONE_REQUEST, PARTITIONS, TOPIC};
 use klamm_harness::small_disks::HangingDisk;
-use klamm_model::BrokerId;
+use klamm_harness::{Cluster, FINDS_SLOW_NODES, NODES};
+
+use crate::RECORDS_BETWEEN;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "mounts a file system, which needs root"]
 async fn a_leader_whose_disk_hangs_leaves_the_lead_to_another() {
-    hang_the_leaders_disk("never").await;
+    hang_the_leaders_disk("ext4", &[FINDS_SLOW_NODES]).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "mounts a file system, which needs root"]
 async fn a_leader_whose_direct_write_hangs_leaves_the_lead_to_another() {
-    hang_the_leaders_disk("always").await;
+    let direct = ("KLAMM__LOG__DIRECT_IO", "always");
+    hang_the_leaders_disk("ext4", &[FINDS_SLOW_NODES, direct]).await;
 }
 
-async fn hang_the_leaders_disk(direct_io: &str) {
-    let mut cluster = Cluster::start();
-    let leader = BrokerId(1);
-    cluster.node(leader).stop();
-    cluster
-        .node(leader)
-        .configure(&[("KLAMM__LOG__DIRECT_IO", direct_io)]);
-    let data = cluster.node(leader).data_dir();
-    let disk = HangingDisk::in_place_of(data);
-    cluster.restart(&[leader]);
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "mounts a file system, which needs root"]
+async fn a_leader_whose_btrfs_hangs_leaves_the_lead_to_another() {
+    hang_the_leaders_disk("btrfs", &[FINDS_SLOW_NODES]).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "mounts a file system, which needs root"]
+async fn a_node_whose_disk_hangs_withdraws_if_nobody_may_declare_it_slow() {
+    hang_the_leaders_disk("ext4", &[(FINDS_SLOW_NODES.0, "0")]).await;
+}
+
+/// The node is also the active controller. The writers are Klamm's and librdkafka's, and stay connected to it.
+async fn hang_the_leaders_disk(file_system: &str, settings: &[(&str, &str)]) {
+    let mut cluster = Cluster::start_with(NODES.len(), |_, _, address| address.into(), settings);
+    let victim = NODES[0];
+    cluster.node(victim).stop();
+    let disk = HangingDisk::in_place_of(cluster.node(victim).data_dir(), file_system);
+    cluster.restart(&[victim]);
     let client = cluster.client().await;
-    cluster.create_on(&client, "orders", &[1, 2, 3]).await;
-    // Then the cluster has to notice by itself.
+    cluster.create_partitions(&client, TOPIC, PARTITIONS).await;
     loop {
         let controller = cluster.controller(&client).await;
-        if controller == leader {
+        if controller == victim {
             break;
         }
         cluster.node(controller).stop();
         cluster.restart(&[controller]);
     }
-    cluster.await_in_sync("orders").await;
-    cluster.await_leader("orders", leader).await;
-    let producer = client.producer(ProducerConfig::default());
-    let send = async |value: &[u8]| {
-        let record = ProducerRecord::to("orders").value(value);
-        producer.send(record).await.unwrap().await.unwrap();
-    };
-    send(b"before").await;
+    cluster.await_in_sync(TOPIC).await;
+    let writers = MixedWriters::start(&cluster, &[ONE_REQUEST]).await;
+    writers.await_all(RECORDS_BETWEEN).await;
+
+    let hung = Instant::now();
     disk.hang();
-    send(b"meanwhile").await;
-    let client = cluster.client_of(BrokerId(2)).await;
-    assert_ne!(cluster.leader(&client, "orders").await, leader);
+    writers.await_all(RECORDS_BETWEEN).await;
+    println!("all writers continue after {:?}", hung.elapsed());
     disk.resume();
-    cluster.await_in_sync("orders").await;
+
+    cluster.await_in_sync(TOPIC).await;
+    for (partition, sent) in (0..PARTITIONS).zip(writers.stop().await) {
+        let read = cluster.read_partition(&client, TOPIC, partition).await;
+        check(&sent, &read, Copies::One).unwrap();
+    }
     cluster.stop();
-    cluster.assert_replicas_equal();
 }

@@ -31,6 +31,7 @@ mod services;
 mod settings;
 mod shorter_logs;
 mod sleep;
+mod slow_nodes;
 mod stops;
 mod throttles;
 mod transactions;

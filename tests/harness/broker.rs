@@ -89,7 +89,26 @@ impl Setup {
 
     /// The same. The error is the log of a broker that has ended.
     pub fn try_start(&self) -> Result<Broker, String> {
-        let process = Process::start(self.command(), false);
+        self.try_start_by(self.command())
+    }
+
+    /// Starts a broker under `ulimit -n`.
+    pub fn start_with_open_files(&self, limit: usize) -> Broker {
+        let (broker, mut shell) = (self.command(), Command::new("sh"));
+        shell.args(["-c", &format!("ulimit -n {limit} && exec \"$@\""), "sh"]);
+        shell.arg(broker.get_program()).args(broker.get_args());
+        for (name, value) in broker.get_envs() {
+            match value {
+                Some(value) => shell.env(name, value),
+                None => shell.env_remove(name),
+            };
+        }
+        self.try_start_by(shell).unwrap()
+    }
+
+    /// [`Self::try_start`] with a changed [`Self::command`].
+    pub fn try_start_by(&self, command: Command) -> Result<Broker, String> {
+        let process = Process::start(command, false);
         let line = process
             .try_wait_for_log(" listens on ")
             .ok_or_else(|| process.log())?;

@@ -35,14 +35,19 @@ pub const EAGER_BALANCER: [(&str, &str); 4] = [
     ("KLAMM__CLUSTER__BALANCE_DEAD_AFTER_MS", "8000"),
     ("KLAMM__CLUSTER__BALANCE_DISK_PERCENT_MAX", "100"),
 ];
+/// High, unless a test sets it: tests run side by side, so any node may be starved for a while.
+const SLOW_NODE_MS: &str = "KLAMM__CLUSTER__SLOW_NODE_MS";
+/// Its default.
+pub const FINDS_SLOW_NODES: (&str, &str) = (SLOW_NODE_MS, "100");
 const SECRET: &str = "KLAMM__CLUSTER__SECRET";
 const PEER_BIND: &str = "KLAMM__LISTENERS__PEER__BIND";
 
 fn with_common<'a>(settings: &[(&'a str, &'a str)]) -> Vec<(&'a str, &'a str)> {
-    // Earlier releases don't know the key, and the clusters that they found don't balance themselves.
+    // Earlier releases don't know these keys, and the clusters that they found don't balance themselves.
     let is_earlier = settings.iter().any(|(key, _)| *key == binary::OVERRIDE);
-    let unbalanced = Vec::from_iter((!is_earlier).then_some((BALANCES, "false")));
-    [&COMMON, &unbalanced[..], settings].concat()
+    let mut newer = vec![(BALANCES, "false"), (SLOW_NODE_MS, "3000")];
+    newer.retain(|_| !is_earlier);
+    [&COMMON, &newer[..], settings].concat()
 }
 
 /// Nodes 1, 2 and so on, of which the first three are voters. Each has its own rack.

@@ -58,7 +58,7 @@ pub mod wait;
 pub mod wire;
 
 pub use broker::{Broker, ENCODINGS, Setup};
-pub use cluster::{Cluster, EAGER_BALANCER, NODES};
+pub use cluster::{Cluster, EAGER_BALANCER, FINDS_SLOW_NODES, NODES};
 pub use connect::Connect;
 pub use node::Node;
 pub use wait::{WAIT_MAX, Wait, eventually, eventually_async};

@@ -2,11 +2,12 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use klamm_model::BrokerId;
 
 use crate::NODES;
-use crate::proxy::{Direction, Proxy};
+use crate::proxy::{DIRECTIONS, Direction, Proxy};
 
 /// By the node that connects, and the one that it connects to.
 #[derive(Default)]
@@ -61,6 +62,15 @@ impl Network {
             ours.cut(Direction::FromTarget);
             theirs.cut(Direction::ToTarget);
         }
+    }
+
+    /// Delays everything that a node sends to the others or receives from them.
+    pub fn delay(&self, node: BrokerId, delay: Duration) {
+        self.on_each_link(node, |proxy| {
+            for direction in DIRECTIONS {
+                proxy.delay(direction, delay);
+            }
+        });
     }
 
     pub fn heal(&self) {

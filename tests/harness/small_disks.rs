@@ -237,7 +237,7 @@ impl Ext4Disk {
     }
 }
 
-/// An ext4 in a file of another one. While the outer one is frozen, the inner one waits for its disk.
+/// A file system in a file of an ext4. While the outer one is frozen, the inner one waits for its disk.
 pub struct HangingDisk {
     _mount: Mount,
     _device: LoopDevice,
@@ -249,11 +249,16 @@ pub struct HangingDisk {
 
 impl HangingDisk {
     /// Mounts the disk at a path, with a copy of what is there. Nothing may use the path meanwhile.
-    pub fn in_place_of(path: &Path) -> HangingDisk {
+    pub fn in_place_of(path: &Path, file_system: &str) -> HangingDisk {
         let dir = tempfile::tempdir().unwrap();
         let memory = Mount::tmpfs(HANGING_MIB * MIB, &dir.path().join("memory"));
         let (outer_device, outer) = ext4_in(&memory.0, HANGING_MIB - 8, &dir.path().join("outer"));
-        let (device, mount) = ext4_in(&outer.0, HANGING_MIB - 48, &dir.path().join("new"));
+        let (device, mount) = make_in(
+            &outer.0,
+            file_system,
+            HANGING_MIB - 48,
+            &dir.path().join("new"),
+        );
         let content = path.join(".");
         run("cp", &["-a", content.to_str().unwrap()], &mount.0).unwrap();
         drop(mount);
@@ -287,11 +292,20 @@ impl Drop for HangingDisk {
 
 /// Makes an ext4 in a new file of `dir`, and mounts it.
 fn ext4_in(dir: &Path, size_mib: usize, at: &Path) -> (LoopDevice, Mount) {
+    make_in(dir, "ext4", size_mib, at)
+}
+
+fn make_in(dir: &Path, file_system: &str, size_mib: usize, at: &Path) -> (LoopDevice, Mount) {
     let image = dir.join("image");
     let file = File::create(&image).unwrap();
     file.set_len((size_mib * MIB) as u64).unwrap();
     let device = LoopDevice::on(&image);
-    run("mkfs.ext4", &["-q"], Path::new(&device.0)).unwrap();
+    run(
+        &format!("mkfs.{file_system}"),
+        &["-q"],
+        Path::new(&device.0),
+    )
+    .unwrap();
     let mount = Mount::device(&device.0, at);
     (device, mount)
 }

@@ -58,13 +58,14 @@
 //!
 //! In [`growth`] two more nodes join, the balancer moves the replicas, and the voters change, during the same faults.
 //! In [`repair`] records are damaged on all nodes.
-//! [`transactions`], [`tiering`] and [`archiving`] are further simulators, with their own cores and invariants.
+//! [`health`], [`transactions`], [`tiering`] and [`archiving`] are further simulators, with their own cores and invariants.
 #![cfg(feature = "broker")]
 
 mod archiving;
 mod control;
 mod damage;
 mod growth;
+mod health;
 mod links;
 mod log;
 mod metadata;
@@ -120,6 +121,16 @@ fn acknowledged_records_are_kept_and_all_logs_agree_with_any_seed() {
     // One seed may be all storm.
     let is_alive = seeds < 100 || acknowledged > 10 * seeds;
     assert!(is_alive, "{acknowledged} in {seeds} seeds");
+}
+
+#[test]
+fn acknowledged_records_are_kept_whichever_nodes_are_declared_slow() {
+    let first = env_number("KLAMM_SEED", 1);
+    for seed in first..first + env_number("KLAMM_SEEDS", SEEDS / 3) {
+        let mut world = World::new(seed, Broken::Nothing);
+        world.has_slow_nodes = true;
+        (world.run(STEPS)).unwrap_or_else(|error| panic!("seed {seed}, {error}"));
+    }
 }
 
 #[test]

@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use klamm::engine::health::Cause;
 use klamm::engine::metadata::alter_partition::IsrMember;
 use klamm::engine::metadata::change::{Change, ChangeSettings, Decided};
 use klamm::engine::metadata::create_topics::NewTopicDefaults;
@@ -185,6 +186,18 @@ impl Metadata {
             _ => return,
         };
         self.decide(&change).expect("its epoch is the present one");
+    }
+
+    /// The controller has found that a broker is slow, or has recovered.
+    pub fn set_slow(&mut self, node: usize, is_slow: bool) {
+        if let Some(known) = self.latest().broker(id(node)) {
+            let verdict = Change::SetSlowness {
+                broker: known.id,
+                epoch: known.epoch,
+                slowness: is_slow.then_some(Cause::Disk),
+            };
+            self.decide(&verdict).expect("its epoch is the present one");
+        }
     }
 
     /// Whether the life of a broker is the one that is registered.

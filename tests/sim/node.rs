@@ -12,7 +12,7 @@ use klamm::engine::supervision::{
     Assignment, Cleanup, Effect, ExistingReplica, IfLost, LastUser, OpenError, Role, SleepSettings,
     Supervision,
 };
-use klamm::model::{BrokerId, LeaderEpoch, Offset, PartitionId, ReplicaSelector, Uptime};
+use klamm::model::{LeaderEpoch, Offset, PartitionId, ReplicaSelector, Uptime};
 
 use crate::damage::Backup;
 use crate::log::{Log, Sync};
@@ -412,17 +412,18 @@ impl Node {
         let Work::Leader(leader) = &mut self.work else {
             return None;
         };
-        let is_active = |member: BrokerId| image.is_active(member);
         if self.broken == Broken::JoinsBehind {
             let membership = leader.membership();
             let isr = membership.replicas.iter().copied();
             return Some(IsrProposal {
                 leader_epoch: leader.epoch(),
                 partition_epoch: membership.partition_epoch,
-                isr: isr.filter(|member| is_active(*member)).collect(),
+                isr: isr.filter(|member| image.is_active(*member)).collect(),
             });
         }
-        let wanted = leader.propose_isr(lag_max_ms, now, is_active);
+        let wanted = leader.propose_isr(lag_max_ms, now, |membership, id| {
+            membership.admits(id, image)
+        });
         wanted.or_else(|| leader.proposed().cloned())
     }
 

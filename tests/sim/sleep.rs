@@ -122,7 +122,7 @@ impl World {
         let (image, log) = (self.metadata.image(node.known), &mut node.log);
         let idle_in = match &node.work {
             Work::Leader(leader) => leader
-                .may_sleep(|it| image.is_active(it))
+                .may_sleep(|membership, id| membership.admits(id, image))
                 .then(|| leader.epoch()),
             Work::Follower(follower) => (log.unsynced() == 0).then(|| follower.replica.epoch()),
             Work::None => return Vec::new(),

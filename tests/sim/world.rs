@@ -40,6 +40,8 @@ pub struct World {
     pub(crate) bad_disks: Vec<usize>,
     /// Whether single records are damaged on all nodes. Then no others are lost or deleted.
     pub(crate) rots: bool,
+    /// Whether any node may be declared slow at any time.
+    pub(crate) has_slow_nodes: bool,
     /// Whether the logs alone couldn't settle an election.
     pub(crate) has_needed_operator: bool,
     /// On their way to the controller.
@@ -81,6 +83,7 @@ impl World {
             is_sleepy: seed % 5 > 2,
             bad_disks: Vec::from_iter((seed % 4 == 1).then_some((seed / 12) as usize % NODES)),
             rots: false,
+            has_slow_nodes: false,
             has_needed_operator: false,
             reports: Vec::new(),
             growing: None,
@@ -143,6 +146,9 @@ impl World {
         }
         if self.rots && self.random.one_in(15) {
             return self.step_of_repair(m);
+        }
+        if self.has_slow_nodes && self.random.one_in(100) {
+            self.metadata.set_slow(n, self.random.one_in(2));
         }
         match self.random.below(83) {
             0 if self.random.one_in(4 * self.weather) => self.fail(n),
@@ -377,6 +383,7 @@ impl World {
         self.has_no_controller = false;
         for n in 0..self.nodes.len() {
             self.nodes[n].has_slow_disk = false;
+            self.metadata.set_slow(n, false);
             self.restart(n);
         }
         for _ in 0..HEALING_STEPS_MAX {

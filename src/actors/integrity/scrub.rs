@@ -102,7 +102,15 @@ impl Integrity {
             node.findings.count(|totals| totals.scrubbed_bytes += bytes);
             pace.spend(bytes)
         });
-        let flaw = survey.map_or_else(|error| Some(error.to_string()), |survey| survey?.flaw());
+        let flaw = match survey {
+            Ok(survey) => survey.and_then(|survey| survey.flaw()),
+            Err(error) if error.is_lack_of_resources() => {
+                let name = self.name(id);
+                log::warn!("partition {name}: scrubbing is put off to the next pass: {error}");
+                None
+            }
+            Err(error) => Some(error.to_string()),
+        };
         if let Some(flaw) = flaw.filter(|_| self.image().partition(id).is_some()) {
             log::error!(
                 "partition {}: scrubbing found damage: {flaw}",

@@ -372,6 +372,11 @@ impl LogKeeper {
                 ));
             }
         };
+        if let Err(error) = self.log.check_in_place() {
+            log::error!("partition {}: {error}", self.status.name());
+            context.stop();
+            return Err(Refusal::new(error.code(), error.to_string()));
+        }
         self.log.complete_sync(covered);
         self.is_journaled = covered.is_journaled;
         if self.sync_retry != SyncRetry::Off {

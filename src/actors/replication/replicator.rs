@@ -6,6 +6,7 @@ use actix::prelude::*;
 use async_trait::async_trait;
 
 use super::{CatchUp, LeaderInbox, PushMessage};
+use crate::health::WaitTally;
 use crate::peer::{Peers, PushError};
 use klamm_model::{BrokerId, PartitionId};
 use klamm_protocol::Segments;
@@ -63,14 +64,18 @@ pub struct Replicator {
     links: Option<Arc<dyn DataLinks>>,
     /// The limits for followers that catch up.
     pub catch_up: CatchUp,
+    /// How long records have waited for each replica.
+    pub tally: WaitTally,
 }
 
 impl Replicator {
     /// `None` on a single node.
-    pub fn new(peers: Option<Peers>) -> Replicator {
-        peers.map_or_else(Replicator::default, |peers| {
-            Replicator::over(Arc::new(peers))
-        })
+    pub fn new(peers: Option<Peers>, tally: WaitTally) -> Replicator {
+        Replicator {
+            links: peers.map(|peers| Arc::new(peers) as _),
+            catch_up: CatchUp::default(),
+            tally,
+        }
     }
 
     /// With links of any kind.

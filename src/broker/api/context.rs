@@ -10,6 +10,7 @@ use crate::activity::Activity;
 use crate::produce::SchemaValidator;
 use crate::{Checkers, FetchSessions, InternalTopics, ProducerIds};
 use klamm_actors::balance::Balancing;
+use klamm_actors::client_sockets::ClientSockets;
 use klamm_actors::controller::ControllerHandle;
 use klamm_actors::group_coordinator::GroupCoordinators;
 use klamm_actors::integrity::Integrity;
@@ -43,6 +44,8 @@ pub struct ApiContext {
     pub registry: Registry,
     /// What the broker remembers of its last hour.
     pub activity: Arc<Activity>,
+    /// The sockets of clients, which a slow broker shuts down.
+    pub clients: Arc<ClientSockets>,
     /// Cancelled when the broker stops. Then requests stop waiting, and no new ones are accepted.
     pub stopping: CancellationToken,
 }

@@ -1,10 +1,8 @@
 //! The limits that follow from the machine, unless the config sets them.
 
-use rustix::process::{Resource, getrlimit};
-
 use klamm_config::{Config, DirectIo, Listeners};
 use klamm_engine::metadata::MetadataLimits;
-use klamm_platform::platform;
+use klamm_platform::{descriptors, platform};
 
 /// A sleeping replica takes about an eighth of this. The rest is for those that are awake, and for everything else.
 const MEMORY_BYTES_PER_PARTITION: u64 = 16 << 10;
@@ -30,19 +28,17 @@ pub fn partitions_max(config: &Config) -> usize {
     (usize::try_from(fitting).unwrap_or(largest)).clamp(PARTITIONS_MAX_AT_LEAST, largest)
 }
 
-/// The most logs that are open. Each needs a file descriptor, or two for direct writes. Half of the descriptors are
-/// left to connections and readers.
+/// The most logs that are open. Each needs a file descriptor, or two for direct writes.
 pub fn open_logs_max(config: &Config) -> usize {
     if config.log.open_logs_max > 0 {
         return config.log.open_logs_max;
     }
-    let descriptors = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
     let per_log = if config.log.direct_io == DirectIo::Always {
         2
     } else {
         1
     };
-    (descriptors / 2 / per_log).min(OPEN_LOGS_MAX) as usize
+    (descriptors::for_active_segments() / per_log).min(OPEN_LOGS_MAX) as usize
 }
 
 /// The memory for unanswered requests. It has room for all those of one connection.

@@ -11,7 +11,6 @@ mod capacity;
 mod certificate;
 mod cleaner;
 mod coordinators;
-mod disk_watch;
 mod error;
 mod integrity;
 mod invitation;

@@ -19,6 +19,7 @@ const KEPT_BUFFER_BYTES: usize = 8 << 20;
 
 /// Runs a broker until SIGTERM or SIGINT. Another SIGINT ends the process at once. SIGHUP never ends it.
 pub fn run(config: Config, versions: Versions) -> Result<(), NodeError> {
+    platform().probe_optional_calls();
     raise_descriptor_limit();
     keep_freed_buffers();
     remember_panics();

@@ -10,6 +10,7 @@ use klamm_api::ApiSettings;
 use klamm_config::{AUDIT_BATCH_BYTES_MAX, Config, DirectIo, Evict, FlushPolicy};
 use klamm_engine::balance::BalanceSettings;
 use klamm_engine::controller::Growth;
+use klamm_engine::health::Threshold;
 use klamm_engine::metadata::change::ChangeSettings;
 use klamm_engine::metadata::create_topics::NewTopicDefaults;
 use klamm_engine::metadata::internal_topics::InternalTopicSettings;
@@ -129,6 +130,13 @@ pub fn growth(config: &Config) -> Growth {
         voters: config.cluster.wanted_voters(),
         is_requested: config.cluster.voter_count != 0,
         internal_topics: internal_topic_settings(config),
+    }
+}
+
+pub fn slowness_threshold(config: &Config) -> Threshold {
+    match config.cluster.slow_node_ms {
+        0 => Threshold::OFF,
+        ms => Threshold(ms.into()),
     }
 }
 

@@ -12,7 +12,6 @@ use super::accidents::AccidentGuard;
 use super::broker_settings::{broker_defaults, warn_of_overrides};
 use super::cleaner::start_cleaner;
 use super::coordinators::start_coordinators;
-use super::disk_watch::{DiskWatch, Probe};
 use super::invitation::InvitationService;
 use super::links::Links;
 use super::listeners::{BoundListener, node_listener};
@@ -23,14 +22,16 @@ use super::registration::{Registrar, registration};
 use super::security::{Security, authorizer, protect_new_data};
 use super::settings::{
     api_settings, balance_settings, change_settings, growth, internal_topic_settings,
-    partition_settings,
+    partition_settings, slowness_threshold,
 };
 use super::stray_logs::remove_stray_logs;
 use super::{Node, NodeError, Versions, audit, integrity, local_client};
 use klamm_actors::balance::{Balancing, LoadReporter};
+use klamm_actors::client_sockets::ClientSockets;
 use klamm_actors::controller::{
     ChangeService, ControllerHandle, QuorumService, keep_growing, keep_recovering, keep_sessions,
 };
+use klamm_actors::health::{DiskSensor, HealthMonitor, WaitTally};
 use klamm_actors::log_dir::LogDir;
 use klamm_actors::partition::{
     LogLeases, LogWorkers, Partitions, ReplicationReceiver, follow_links,
@@ -56,7 +57,7 @@ use klamm_security::authentication::AuthenticationSettings;
 use klamm_server::NodeListener;
 use klamm_services::{Broker, NodeHandle, SchemaRegistry, Setup};
 use klamm_storage::data_dir::DataDir;
-use klamm_storage::fs::{BlockDevice, RealFs};
+use klamm_storage::fs::RealFs;
 use klamm_storage::replica_table::ReplicaTable;
 use klamm_storage::syncer::{AbortProcess, JournalingSyncer, SyncPool};
 use klamm_web::{JoinedBroker, Routes, Web};
@@ -161,6 +162,7 @@ struct Member {
     handle: NodeHandle,
     schemas: Arc<SchemaRegistry>,
     links: Option<Links>,
+    clients: Arc<ClientSockets>,
     /// The state that the previous run has left, and the missing logs.
     previous_run: (PreviousRun, BTreeSet<PartitionId>),
     /// All missing logs, however many there are.
@@ -240,6 +242,7 @@ impl Member {
             handle,
             schemas,
             links,
+            clients: Arc::default(),
             previous_run,
             lost_logs,
             raft,
@@ -378,7 +381,10 @@ impl Member {
             partitions: control.partitions.clone(),
             log_leases: LogLeases::default(),
             controller: control.controller.clone(),
-            replicator: Replicator::new(self.peers()),
+            replicator: Replicator::new(
+                self.peers(),
+                WaitTally::new(slowness_threshold(&self.config)),
+            ),
         });
         let (images, catch_up) = (self.raft.image(), resources.replicator.catch_up.clone());
         let throttles = move || keep_throttles(node, images.clone(), catch_up.clone());
@@ -391,7 +397,7 @@ impl Member {
         Ok(resources)
     }
 
-    /// Connects the replicas to the links, and starts to watch their disk.
+    /// Connects the replicas to the links, and starts to watch the node's health.
     fn start_replication(
         &self,
         links: &Links,
@@ -404,18 +410,16 @@ impl Member {
         let follow = async move || follow_links(&peers, &partitions).await;
         self.services
             .start("link_events", OnFailure::Restart, follow);
-        let Some(device) = BlockDevice::under(resources.data_dir.path()) else {
-            return log::debug!("the disk has no statistics, so it isn't watched");
-        };
-        let mut watch = DiskWatch {
-            device,
-            syncs,
-            replicas: resources.arbiters.iter().cloned().map(Probe::new).collect(),
-            peers: links.peers.clone(),
-            checks_without_progress: 0,
-        };
-        let watch = async move || watch.run().await;
-        self.services.start("disk_watch", OnFailure::Restart, watch);
+        let disk = DiskSensor::new(resources.data_dir.disk_probe(), syncs, &resources.arbiters);
+        let mut monitor = HealthMonitor::new(
+            resources.controller.clone(),
+            (links.peers.clone(), &links.handlers),
+            self.clients.clone(),
+            resources.replicator.tally.clone(),
+            disk,
+        );
+        let (thread, monitor) = (links.control.handle(), async move || monitor.run().await);
+        (self.services).start_on(&thread, "health", OnFailure::Restart, monitor);
     }
 
     async fn start_tiers(&self, resources: &NodeResources, archive: Option<Archive>) -> Arc<Tiers> {
@@ -538,6 +542,7 @@ impl Member {
             internal_topics: InternalTopics::new(internal_topic_settings(config)),
             registry: self.services.registry().clone(),
             activity: Arc::default(),
+            clients: self.clients.clone(),
             stopping,
         })
     }

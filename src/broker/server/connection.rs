@@ -21,6 +21,7 @@ use std::cell::Cell;
 use std::collections::HashMap;
 use std::fmt;
 use std::net::SocketAddr;
+use std::os::fd::OwnedFd;
 use std::pin::pin;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -76,6 +77,8 @@ pub struct Connection {
     status: Arc<ActorStatus>,
     gauges: Arc<ConnectionGauges>,
     reading: Reading,
+    /// Lets the broker disconnect a client whose socket this actor reads only through a relay.
+    _socket_copy: Option<Arc<OwnedFd>>,
     _registration: Registration,
 }
 

@@ -21,6 +21,7 @@ use super::warnings::Warnings;
 use klamm_actors::socket::send_at_once;
 use klamm_api::ApiContext;
 use klamm_model::{Principal, lock};
+use klamm_platform::descriptors::Holder;
 use klamm_security::authentication::{ListenerSettings, TlsSession};
 use klamm_security::quotas::{Admission, admit_connection};
 
@@ -28,6 +29,8 @@ use klamm_security::quotas::{Admission, admit_connection};
 const ACCEPT_BACK_OFF: Duration = Duration::from_millis(100);
 /// How long a new connection waits until a silent one is closed.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+
+pub const TURNED_AWAY: &str = "this broker is slow, and sends its clients to other brokers";
 
 /// The limits of a listener.
 #[derive(Clone, Debug)]
@@ -115,11 +118,16 @@ impl Accepted {
 }
 
 impl<S: Socket> Accepted<S> {
-    /// Starts the actor.
+    /// Starts the actor, unless the broker turns its clients away.
     pub fn start(self) {
         let (listener, peer) = (self.listener.clone(), self.peer);
+        // If the arbiter is blocked, only this copy of the descriptor lets the broker disconnect the client.
+        let copy = (self.socket.tcp()).and_then(|tcp| tcp.try_clone_to_owned().map(Arc::new).ok());
+        if (copy.iter()).any(|copy| !self.context.clients.admit(copy)) {
+            return log::debug!("{peer}: {TURNED_AWAY}");
+        }
         self.arbiter.clone().spawn_fn(move || {
-            if let Err(reason) = Connection::start(self) {
+            if let Err(reason) = Connection::start(self, copy) {
                 listener.warnings.closed(peer, reason);
             }
         });
@@ -212,7 +220,14 @@ impl Listener {
     async fn accept(&self) -> (TcpStream, SocketAddr) {
         loop {
             match self.socket.accept().await {
-                Ok(accepted) => return accepted,
+                Ok((socket, peer)) if Holder::Client.may_keep(&socket) => return (socket, peer),
+                Ok((_, peer)) => {
+                    let refused =
+                        "the connection is refused: too few file descriptors are left (ulimit -n)";
+                    self.state.warnings.log(peer, refused);
+                    // The client's next attempt may get its descriptor.
+                    self.state.silent.close_oldest(None);
+                }
                 Err(error) => {
                     log::warn!("can't accept a connection: {error}");
                     sleep(ACCEPT_BACK_OFF).await;

@@ -5,6 +5,7 @@ mod tls;
 use std::io::{self, IoSlice};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::rc::Rc;
+use std::sync::Arc;
 
 use bytes::BytesMut;
 use tokio::io::{AsyncWriteExt, Interest};
@@ -21,6 +22,11 @@ use tls::Tls;
 pub trait Socket: Send + 'static {
     /// Registers the socket with the current arbiter.
     fn into_split(self) -> io::Result<(SocketReader, SocketWriter)>;
+
+    /// `None` if the client is in this process.
+    fn tcp(&self) -> Option<BorrowedFd<'_>> {
+        None
+    }
 }
 
 /// A socket to another process.
@@ -32,8 +38,8 @@ pub struct TcpSocket {
 
 /// The receiving half.
 pub enum SocketReader {
-    Plain(tcp::OwnedReadHalf),
-    Tls(tcp::OwnedReadHalf, Rc<Tls>),
+    Plain(Arc<tcp::OwnedReadHalf>),
+    Tls(Arc<tcp::OwnedReadHalf>, Rc<Tls>),
     Local(unix::OwnedReadHalf),
 }
 
@@ -47,6 +53,7 @@ pub enum SocketWriter {
 impl Socket for TcpSocket {
     fn into_split(self) -> io::Result<(SocketReader, SocketWriter)> {
         let (reader, writer) = TcpStream::from_std(self.tcp)?.into_split();
+        let reader = Arc::new(reader);
         Ok(match self.tls.map(|session| Rc::new(Tls::new(*session))) {
             None => (SocketReader::Plain(reader), SocketWriter::Plain(writer)),
             Some(tls) => (
@@ -54,6 +61,10 @@ impl Socket for TcpSocket {
                 SocketWriter::Tls(writer, tls),
             ),
         })
+    }
+
+    fn tcp(&self) -> Option<BorrowedFd<'_>> {
+        Some(self.tcp.as_fd())
     }
 }
 
@@ -69,9 +80,21 @@ impl Socket for Checksummed {
         let (reader, writer) = self.open()?.into_split();
         Ok((SocketReader::Local(reader), SocketWriter::Local(writer)))
     }
+
+    fn tcp(&self) -> Option<BorrowedFd<'_>> {
+        Some(Checksummed::tcp(self).as_fd())
+    }
 }
 
 impl SocketReader {
+    /// `None` if it reads from a local socket.
+    pub fn tcp(&self) -> Option<&Arc<tcp::OwnedReadHalf>> {
+        match self {
+            SocketReader::Plain(tcp) | SocketReader::Tls(tcp, _) => Some(tcp),
+            SocketReader::Local(_) => None,
+        }
+    }
+
     /// Waits until there is something to read. An idle connection needs no buffer for this.
     pub async fn readable(&self) -> io::Result<()> {
         match self {
@@ -90,8 +113,8 @@ impl SocketReader {
     /// Reads into the buffer's free capacity. Fails with `WouldBlock` if there is nothing to read.
     pub fn try_read(&self, buffer: &mut BytesMut) -> io::Result<usize> {
         match self {
-            SocketReader::Plain(tcp) => try_receive(tcp.as_ref(), buffer),
-            SocketReader::Tls(tcp, tls) => tls.try_read(tcp.as_ref(), buffer),
+            SocketReader::Plain(tcp) => try_receive((**tcp).as_ref(), buffer),
+            SocketReader::Tls(tcp, tls) => tls.try_read((**tcp).as_ref(), buffer),
             SocketReader::Local(socket) => socket.try_read_buf(buffer),
         }
     }
@@ -108,7 +131,7 @@ impl SocketReader {
     pub fn has_unread_bytes(&self) -> bool {
         let socket = match self {
             SocketReader::Tls(_, tls) if tls.has_buffered_bytes() => return true,
-            SocketReader::Plain(tcp) | SocketReader::Tls(tcp, _) => tcp.as_ref().as_fd(),
+            SocketReader::Plain(tcp) | SocketReader::Tls(tcp, _) => (**tcp).as_ref().as_fd(),
             SocketReader::Local(socket) => socket.as_ref().as_fd(),
         };
         rustix::io::ioctl_fionread(socket).is_ok_and(|unread| unread > 0)

@@ -40,6 +40,9 @@ fn obstacle(node: &NodeState) -> Option<String> {
         return Some("the broker is starting".into());
     };
     let (phase, image) = (*node.phase.borrow(), broker.images.borrow().clone());
+    if let Some((_, cause)) = image.slow_brokers().find(|(slow, _)| *slow == broker.id) {
+        return Some(format!("this broker is slow: {cause}"));
+    }
     Some(match phase {
         Phase::Starting => "the broker is starting: recovering its logs".into(),
         Phase::Stopping => "the broker is stopping".into(),

@@ -12,6 +12,7 @@ use tokio::time::sleep;
 use crate::PAGES;
 use crate::connection::{HttpConnection, Shared};
 use klamm_config::HttpListener;
+use klamm_platform::descriptors::Holder;
 
 /// The address may be another broker's, which may end.
 const BIND_RETRY_DELAY: Duration = Duration::from_secs(5);
@@ -108,7 +109,8 @@ fn reachable(address: SocketAddr) -> String {
 async fn accept(listener: &TcpListener) -> (TcpStream, SocketAddr) {
     loop {
         match listener.accept().await {
-            Ok(accepted) => return accepted,
+            Ok((socket, peer)) if Holder::Http.may_keep(&socket) => return (socket, peer),
+            Ok((_, peer)) => log::debug!("{peer}: too few file descriptors are left"),
             Err(error) => {
                 log::debug!("can't accept an HTTP connection: {error}");
                 sleep(ACCEPT_RETRY_DELAY).await;

@@ -33,6 +33,16 @@ impl Admin {
         self.inject(broker, ["disk", "", fault], amount).await
     }
 
+    /// Delays each sync of the broker's disk by this time. Zero ends the delay.
+    pub async fn slow_disk(
+        &self,
+        broker: Option<BrokerId>,
+        delay: Duration,
+    ) -> Result<(), ClientError> {
+        let amount = i64::try_from(delay.as_millis()).unwrap_or(i64::MAX);
+        self.inject(broker, ["disk", "", "slow"], amount).await
+    }
+
     /// Sets the wall clock of the broker's process `ahead_ms` milliseconds ahead of its machine's, or behind if that is
     /// negative. A restart resets it.
     pub async fn set_clock(

@@ -253,6 +253,7 @@ fn nodes(balancer: &Balancer, now: Uptime) -> Vec<Node> {
             standing: match balancer.down_since.get(&id) {
                 Some(since) if now - *since >= settings.dead_after_ms => Standing::Dead,
                 Some(_) => Standing::Down,
+                None if image.is_slow(id) => Standing::Slow,
                 None if image.is_cordoned(id) => Standing::Cordoned,
                 None => Standing::Active,
             },

@@ -318,5 +318,5 @@ fn is_still_possible(planned: &Move, image: &MetadataImage) -> bool {
     is_needed
         && (image.partition(planned.partition))
             .is_some_and(|it| it.target_replicas() == planned.from)
-        && added.all(|id| image.is_active(*id) && !image.is_cordoned(*id))
+        && added.all(|id| image.is_fit(*id) && !image.is_cordoned(*id))
 }

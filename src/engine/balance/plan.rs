@@ -174,6 +174,8 @@ pub enum Standing {
     Active,
     /// It gets nothing, and keeps what it has.
     Cordoned,
+    /// It is much slower than its peers, and expected to recover.
+    Slow,
     /// It is fenced or shutting down, and expected to return.
     Down,
     /// It has been down for too long.
@@ -186,6 +188,7 @@ impl Standing {
         match self {
             Standing::Active => "active",
             Standing::Cordoned => "cordoned",
+            Standing::Slow => "slow",
             Standing::Down => "down",
             Standing::Dead => "dead",
         }

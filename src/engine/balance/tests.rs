@@ -291,6 +291,7 @@ fn the_replicas_of_a_dead_broker_are_rebuilt_after_fifteen_minutes_unless_it_ret
         id: BrokerId(1),
         epoch,
         state: BrokerState::Unfenced,
+        slowness: None,
     });
     cluster.balancer.observe(&cluster.image, cluster.now);
     assert_eq!(cluster.balancer.due(), []);

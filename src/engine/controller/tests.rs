@@ -143,6 +143,7 @@ fn misled(partitions: usize) -> MetadataImage {
         id: BrokerId(1),
         epoch: image.broker(BrokerId(1)).unwrap().epoch,
         state: BrokerState::Unfenced,
+        slowness: None,
     });
     let join = |partition: i32| crate::metadata::PartitionChange {
         partition,

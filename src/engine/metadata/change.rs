@@ -37,6 +37,7 @@ use super::recover_partition::{LossOfRecords, Survey, depose_leader, recover_par
 use super::register_broker::{BrokerRegistration, register_broker};
 use super::remote::RemoteCommand;
 use super::restore::RestoredTopic;
+use super::slowness::set_slowness;
 use super::sweep::is_full;
 use super::tier_configs::check_new_topic;
 use super::token_key::set_token_key;
@@ -47,6 +48,7 @@ use super::{
     Refusal, VERSION_OF_ACCESS, VERSION_OF_QUEUES, VERSION_OF_QUOTAS, VERSION_OF_RECOVERY,
     VERSION_OF_RESTORE_POINTS, VERSION_OF_TIERING, VERSION_OF_VOTER_CHANGES,
 };
+use crate::health::Cause;
 use klamm_model::{
     Acl, AclFilter, BrokerId, DirectoryId, LeaderEpoch, PartitionId, RoleChange, TokenKey,
     TopicPartition,
@@ -227,6 +229,15 @@ pub enum Change {
     AlterMetricsSubscriptions(Vec<SubscriptionChanges>),
     /// Raises the metadata version, for a feature that has no command of its own.
     RaiseVersion(u16),
+    /// See [`set_slowness`]. Never sent to another node.
+    SetSlowness {
+        /// The broker that is slow, or has recovered.
+        broker: BrokerId,
+        /// The broker epoch of the registration. The change is refused if the broker has a different one.
+        epoch: BrokerEpoch,
+        /// `None` if it has recovered.
+        slowness: Option<Cause>,
+    },
 }
 
 /// Whether a change is applied or only validated.
@@ -322,6 +333,7 @@ impl Change {
             | Change::RestoreTopic(_)
             | Change::RestoreSettings(_)
             | Change::RaiseVersion(_)
+            | Change::SetSlowness { .. }
             | Change::ReserveNodeId { .. } => 1,
         }
     }
@@ -365,6 +377,7 @@ impl Change {
                 | Change::BeginFencing { .. }
                 | Change::UnfenceBroker { .. }
                 | Change::ControlledShutdown { .. }
+                | Change::SetSlowness { .. }
                 | Change::UnregisterBroker { .. }
                 | Change::ReplaceTopicConfigs(_)
                 | Change::AlterTopicConfigs(_)
@@ -404,7 +417,13 @@ impl Change {
         let mut image = image.compares_logs().then(|| image.clone())?;
         for &(id, epoch) in settings.unreachable.iter().filter(|it| it.0 != leaving) {
             let state = BrokerState::Fenced;
-            image.replay(&MetadataCommand::ChangeBrokerState { id, epoch, state });
+            let slowness = None;
+            image.replay(&MetadataCommand::ChangeBrokerState {
+                id,
+                epoch,
+                state,
+                slowness,
+            });
         }
         Some(image)
     }
@@ -540,6 +559,11 @@ impl Change {
             Change::RestoreTopic(topic) => topic.decide(image, settings),
             Change::RestoreSettings(commands) => Ok(commands.clone()),
             Change::RaiseVersion(version) => Ok(raise_to(image, *version)),
+            Change::SetSlowness {
+                broker,
+                epoch,
+                slowness,
+            } => set_slowness(image, *broker, *epoch, *slowness, defaults),
             Change::AddVoter(key) => add_voter(image, quorum, *key),
             Change::RemoveVoter(key) => remove_voter(image, quorum, *key),
             Change::ReserveNodeId { above } => reserve_node_id(image, quorum, *above),

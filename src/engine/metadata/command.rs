@@ -8,9 +8,12 @@
 //! - A node that reads an unknown command stops. It never skips the command, because its image would silently diverge
 //!   from those of the other nodes.
 //!
-//! Two fields are exempt. Older builds ignore them, and nothing else in replay depends on them. One is
-//! `metadata_version_max` of a registration, on which the agreement itself depends; a broker reports it again to each new
-//! active controller. The other is a partition's `outage`, since an election must not wait for an upgrade.
+//! Three fields are exempt. Older builds ignore them, and nothing else in replay depends on them:
+//!
+//! - `metadata_version_max` of a registration, on which the agreement itself depends. A broker reports it again to each
+//!   new active controller.
+//! - A partition's `outage`, since an election must not wait for an upgrade.
+//! - A broker's `slowness`, since a slow disk must not rule out a downgrade.
 //!
 //! A field that is added later has `#[serde(default)]`, so that older logs can still be read. It isn't written while it
 //! has its default value, so that the encoding of older commands stays the same. A test pins the encoding of every
@@ -52,6 +55,7 @@ use super::share_catalogue::is_queue_config;
 use super::tier_configs::needs_tiering;
 use super::voters::Voters;
 use super::{BrokerEpoch, BrokerList, BrokerState, Endpoint, Outage};
+use crate::health::Cause;
 use klamm_model::{
     Acl, BrokerId, ClusterId, DirectoryId, Incarnation, LeaderEpoch, PartitionEpoch, PartitionId,
     QuotaEntity, QuotaKind, RoleChange, ScramCredential, ScramMechanism, TokenKey, TopicId,
@@ -91,6 +95,8 @@ pub const VERSION_OF_TIERING: u16 = 15;
 pub const VERSION_OF_QUEUES: u16 = 16;
 /// The first version with restore points. Earlier builds would delete their objects.
 pub const VERSION_OF_RESTORE_POINTS: u16 = 17;
+/// Builds that support this version know slow brokers. The cluster needn't have agreed on it.
+pub(super) const VERSION_OF_SLOWNESS: u16 = 17;
 
 /// One change of the metadata, as decided by the controller.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -182,6 +188,9 @@ pub enum MetadataCommand {
         epoch: BrokerEpoch,
         /// The new state.
         state: BrokerState,
+        /// Why the broker is slow from now on, if it is.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        slowness: Option<Cause>,
     },
     /// Changes partitions of one topic. A single change has no effect if the partition has changed since the decision,
     /// or if the change would add a broker that is fenced or shutting down.

@@ -67,8 +67,7 @@ pub fn not_led_by_preferred(image: &MetadataImage) -> impl Iterator<Item = Topic
         let can_serve = |id| topic.is_some_and(|topic| !image.remote().lacks_bucket_for(topic, id));
         partition.is_some_and(|now| {
             let preferred = now.replicas.first();
-            preferred
-                .is_some_and(|id| now.isr.contains(id) && image.is_active(*id) && can_serve(*id))
+            preferred.is_some_and(|id| now.isr.contains(id) && image.is_fit(*id) && can_serve(*id))
         })
     })
 }
@@ -79,7 +78,7 @@ pub fn not_led_by_preferred(image: &MetadataImage) -> impl Iterator<Item = Topic
 /// |---|---|
 /// | UNKNOWN_TOPIC_OR_PARTITION | there is no such partition |
 /// | ELECTION_NOT_NEEDED | the preferred replica is already the leader; for an unclean election: there is a leader |
-/// | PREFERRED_LEADER_NOT_AVAILABLE | the preferred replica isn't in sync, isn't active, or lacks its topic's bucket |
+/// | PREFERRED_LEADER_NOT_AVAILABLE | the preferred replica isn't in sync, isn't active, is slow, or lacks its topic's bucket |
 /// | ELIGIBLE_LEADERS_NOT_AVAILABLE | none of the replicas is active |
 pub fn elect_leader(
     image: &MetadataImage,
@@ -107,6 +106,10 @@ pub fn elect_leader(
                 "The preferred replica's broker hasn't reached the bucket.",
             )
         }
+        (ElectionType::Preferred, Some(id)) if image.is_slow(*id) => Refusal::new(
+            ErrorCode::PreferredLeaderNotAvailable,
+            "The preferred replica's broker is slow.",
+        ),
         _ => election.unavailable(),
     })?;
     Ok(of_topic(topic, vec![change]).into_iter().collect())

@@ -15,14 +15,14 @@
 //!    other, because it may still be empty. Committed records may be lost.
 //! 6. None: the partition has no leader until a candidate is available.
 //!
-//! In a tiered topic, steps 1 to 3 pass over a broker without the bucket if they find another candidate.
+//! Steps 1 to 3 pass over a slow broker if they find another candidate, and in a tiered topic over one without the bucket.
 //!
 //! Steps 3 to 5 apply only to a single replica, or while some broker can't report its logs. Otherwise the partition
 //! has no leader until [`super::recover_partition`] has compared the logs.
 
 use super::fence_broker::HasKept;
 use super::remote::RemoteState;
-use super::{BrokerEpoch, BrokerList, Partition, PartitionChange};
+use super::{BrokerEpoch, BrokerList, MetadataImage, Partition, PartitionChange};
 use klamm_model::BrokerId;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,6 +43,8 @@ pub(super) struct Terms<'a> {
     pub may_lead: &'a dyn Fn(BrokerId) -> bool,
     /// For a tiered topic, tells which brokers can read its older records.
     pub tier: Option<&'a RemoteState>,
+    /// Tells which brokers are slow.
+    pub image: &'a MetadataImage,
     /// The topic's configured value.
     pub min_insync_replicas: usize,
     /// A broker that may have lost acknowledged records, and how much it has kept of this partition.
@@ -78,6 +80,7 @@ pub(super) fn settle(
         next.outage.commits_ended_in = now.leader_epoch;
     }
     elect(now, &mut next, terms);
+    drop_slow_followers(&mut next, terms);
     let is_led = next.leader != BrokerId::NONE;
     next.last_known_leader = match (is_led, now.leader) {
         (true, _) => BrokerId::NONE,
@@ -158,7 +161,10 @@ fn elect(now: &Partition, next: &mut Partition, terms: &Terms<'_>) {
     let clean = first_choice
         .chain(in_order.iter())
         .filter(|id| may_lead(id) && has_all(id))
-        .min_by_key(|id| terms.tier.is_some_and(|remote| !remote.has_bucket(**id)));
+        .min_by_key(|id| {
+            let lacks_bucket = terms.tier.is_some_and(|remote| !remote.has_bucket(**id));
+            (lacks_bucket, terms.image.is_slow(**id))
+        });
     let last_known_leader = || {
         in_order
             .iter()
@@ -188,6 +194,18 @@ fn elect(now: &Partition, next: &mut Partition, terms: &Terms<'_>) {
         next.eligible_leaders = BrokerList::default();
     } else {
         next.leader = BrokerId::NONE;
+    }
+}
+
+/// Removes slow followers from the ISR, as long as it keeps the minimum of replicas that work.
+fn drop_slow_followers(partition: &mut Partition, terms: &Terms<'_>) {
+    let min_in_sync = partition.min_in_sync(terms.min_insync_replicas);
+    let is_slow_follower = |id: &BrokerId| *id != partition.leader && terms.image.is_slow(*id);
+    for slow in partition.isr.filtered(is_slow_follower).iter() {
+        let others = partition.isr.without(*slow);
+        if others.iter().filter(|id| (terms.may_lead)(**id)).count() >= min_in_sync {
+            partition.isr = others;
+        }
     }
 }
 

@@ -73,18 +73,22 @@ fn hold_back(
     state: BrokerState,
     sweep: Sweep<'_>,
 ) -> Result<Vec<MetadataCommand>, Refusal> {
-    let was = check_broker(sweep.image, broker, epoch)?;
-    let mut commands = Vec::new();
-    if was != state {
-        commands.push(MetadataCommand::ChangeBrokerState {
-            id: broker,
-            epoch,
-            state,
-        });
-    }
+    let mut commands = Vec::from_iter(change_state(sweep.image, broker, epoch, state)?);
     let nothing = Loss::of_broker(broker, HasKept::Everything);
     commands.extend(take_away(sweep, &nothing));
     Ok(commands)
+}
+
+/// The command that gives a broker this state. `None` if it has that already.
+fn change_state(
+    image: &MetadataImage,
+    broker: BrokerId,
+    epoch: BrokerEpoch,
+    state: BrokerState,
+) -> Result<Option<MetadataCommand>, Refusal> {
+    let is_news = check_broker(image, broker, epoch)? != state;
+    let known = image.broker(broker).filter(|_| is_news);
+    Ok(known.map(|known| known.changed_to(state)))
 }
 
 /// Unfences a broker that responds again. It becomes the leader of partitions that no other replica could lead. It
@@ -99,14 +103,7 @@ pub fn unfence_broker(
     epoch: BrokerEpoch,
     defaults: &BrokerDefaults,
 ) -> Result<Vec<MetadataCommand>, Refusal> {
-    let mut commands = Vec::new();
-    if check_broker(image, broker, epoch)? != BrokerState::Unfenced {
-        commands.push(MetadataCommand::ChangeBrokerState {
-            id: broker,
-            epoch,
-            state: BrokerState::Unfenced,
-        });
-    }
+    let mut commands = Vec::from_iter(change_state(image, broker, epoch, BrokerState::Unfenced)?);
     let sweep = Sweep {
         may_lead: Box::new(|id| id == broker || image.is_active(id)),
         ..Sweep::new(image, defaults)

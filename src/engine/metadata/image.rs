@@ -13,8 +13,11 @@ use super::command::VERSION_OF_FENCING;
 use super::remote::RemoteState;
 use super::topics::Topics;
 use super::voters::Voters;
-use super::{METADATA_VERSION, Partition, ProposalId, ReplicaCounts, Topic, TopicDelta};
+use super::{
+    METADATA_VERSION, MetadataCommand, Partition, ProposalId, ReplicaCounts, Topic, TopicDelta,
+};
 use crate::access::Access;
+use crate::health::Cause;
 use crate::quota::Quotas;
 use klamm_model::{
     BrokerId, ClusterId, Collect, DirectoryId, Incarnation, PartitionId, TopicId, TopicPartition,
@@ -96,9 +99,22 @@ pub struct Broker {
     /// builds that don't report it. Those support the cluster's current version. See [`super::metadata_version`].
     #[serde(default)]
     pub metadata_version_max: Option<u16>,
+    /// Why this run of the broker is much slower than its peers, if it is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub slowness: Option<Cause>,
 }
 
 impl Broker {
+    /// The command that gives the broker this state.
+    pub fn changed_to(&self, state: BrokerState) -> MetadataCommand {
+        MetadataCommand::ChangeBrokerState {
+            id: self.id,
+            epoch: self.epoch,
+            state,
+            slowness: self.slowness,
+        }
+    }
+
     /// Whether the broker is fenced.
     pub fn is_fenced(&self) -> bool {
         self.state == BrokerState::Fenced
@@ -220,9 +236,9 @@ impl MetadataImage {
         self.broker(id).is_some_and(|b| b.state.is_unfenced())
     }
 
-    /// Whether a broker is active that wasn't in an earlier image.
+    /// Whether a broker is active that was fenced or slow in an earlier image.
     pub fn has_activated_since(&self, earlier: &MetadataImage) -> bool {
-        let is_new = |it: &Arc<Broker>| it.state.is_unfenced() && !earlier.is_active(it.id);
+        let is_new = |broker: &Arc<Broker>| self.is_fit(broker.id) && !earlier.is_fit(broker.id);
         !Arc::ptr_eq(&self.brokers, &earlier.brokers) && self.brokers().any(is_new)
     }
 

@@ -67,6 +67,7 @@ pub mod restore;
 mod schema_configs;
 mod share_catalogue;
 mod share_config;
+mod slowness;
 mod streams_config;
 mod sweep;
 pub mod throttles;

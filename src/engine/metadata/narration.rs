@@ -57,7 +57,23 @@ impl Narrator<'_> {
             ),
             RegisterBroker { id, .. } => format!("registered broker {id}"),
             UnregisterBroker { id, .. } => format!("unregistered broker {id}"),
-            ChangeBrokerState { id, state, .. } => broker_state(*id, *state),
+            ChangeBrokerState {
+                id,
+                state,
+                slowness,
+                ..
+            } => match slowness {
+                _ if self.images[1]
+                    .broker(*id)
+                    .is_none_or(|was| was.state != *state) =>
+                {
+                    broker_state(*id, *state)
+                }
+                Some(cause) => {
+                    format!("broker {id} is slow, and hands over its partitions: {cause}")
+                }
+                None => format!("broker {id} is no longer slow, and may take its partitions back"),
+            },
             ReadmitVoter { voter, directory } => {
                 format!("readmitted voter {voter} with metadata directory {directory}")
             }

@@ -178,11 +178,7 @@ fn continues_alone(image: &MetadataImage, loss: &Loss<'_>) -> bool {
 
 /// The command that fences a broker. `None` if it is already fenced.
 fn fenced(known: &Arc<Broker>) -> Option<MetadataCommand> {
-    (!known.is_fenced()).then_some(MetadataCommand::ChangeBrokerState {
-        id: known.id,
-        epoch: known.epoch,
-        state: BrokerState::Fenced,
-    })
+    (!known.is_fenced()).then(|| known.changed_to(BrokerState::Fenced))
 }
 
 /// Sets the id and the metadata version of a new cluster. Returns no commands if the cluster already has an id.

@@ -14,6 +14,7 @@ use super::{
     Broker, BrokerEpoch, BrokerList, BrokerState, MetadataCommand, MetadataImage, Partition,
     PartitionChange, Topic,
 };
+use crate::health::Cause;
 use klamm_model::{
     BrokerId, ClusterId, DirectoryId, LeaderEpoch, PartitionEpoch, PartitionId, TopicId, TopicName,
 };
@@ -43,6 +44,7 @@ impl MetadataImage {
                 rack: rack.clone(),
                 state: *state,
                 metadata_version_max: *metadata_version_max,
+                slowness: None,
             }),
             C::CreateTopic {
                 name,
@@ -79,9 +81,12 @@ impl MetadataImage {
                 self.next_producer_id = self.next_producer_id.max(*up_to);
             }
             C::UnregisterBroker { id, epoch } => self.unregister_broker(*id, *epoch),
-            C::ChangeBrokerState { id, epoch, state } => {
-                self.change_broker_state(*id, *epoch, *state);
-            }
+            C::ChangeBrokerState {
+                id,
+                epoch,
+                state,
+                slowness,
+            } => self.change_broker_state(*id, *epoch, *state, *slowness),
             C::ChangePartitions { topic, changes } => self.change_partitions(*topic, changes),
             C::ReadmitVoter { voter, directory } => self.readmit_voter(*voter, *directory),
             C::Remote(command) => self.replay_remote(command),
@@ -127,7 +132,7 @@ impl MetadataImage {
         self.voters = Some(Arc::new(voters.clone()));
     }
 
-    /// Registers a broker. An update from the same incarnation keeps the broker's epoch and state.
+    /// Registers a broker. An update from the same incarnation keeps the broker's epoch, state and slowness.
     fn register_broker(&mut self, mut broker: Broker) {
         let id = broker.id;
         let known = self.brokers.get(&id);
@@ -136,6 +141,7 @@ impl MetadataImage {
         if let Some(known) = same_life {
             broker.epoch = known.epoch;
             broker.state = known.state;
+            broker.slowness = known.slowness;
         }
         Arc::make_mut(&mut self.brokers).insert(id, Arc::new(broker));
         if is_restart {
@@ -150,13 +156,20 @@ impl MetadataImage {
         }
     }
 
-    fn change_broker_state(&mut self, id: BrokerId, epoch: BrokerEpoch, state: BrokerState) {
+    fn change_broker_state(
+        &mut self,
+        id: BrokerId,
+        epoch: BrokerEpoch,
+        state: BrokerState,
+        slowness: Option<Cause>,
+    ) {
         let fits = self.brokers.get(&id).is_some_and(|b| b.epoch == epoch);
         if !fits {
             return;
         }
         if let Some(broker) = Arc::make_mut(&mut self.brokers).get_mut(&id) {
-            Arc::make_mut(broker).state = state;
+            let broker = Arc::make_mut(broker);
+            (broker.state, broker.slowness) = (state, slowness);
         }
     }
 

@@ -115,6 +115,7 @@ impl<'a> Sweep<'a> {
         Terms {
             election: election.unwrap_or_else(configured),
             may_lead: &self.may_lead,
+            image: self.image,
             tier: topic.is_tiered().then(|| self.image.remote()),
             min_insync_replicas: TopicConfig::min_insync_replicas(&topic.configs, &defaults),
             has_lost: None,

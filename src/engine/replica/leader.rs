@@ -2,6 +2,7 @@
 
 mod isr;
 mod pushes;
+mod race;
 #[cfg(test)]
 mod tests;
 
@@ -10,6 +11,8 @@ use std::collections::VecDeque;
 use super::progress::Progress;
 use super::{Ack, Epochs, FlushLimits, Membership, Mismatch, ReadableReplica, check_epoch};
 use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, Offset, ReplicaSelector, Uptime};
+
+use race::Race;
 
 pub use isr::IsrProposal;
 pub use pushes::{Pace, PushPlan};
@@ -110,6 +113,7 @@ pub struct LeaderReplica<P> {
     /// The end of the last batch that was acknowledged without waiting for its commit.
     acknowledged_early: Offset,
     producers: VecDeque<Producer<P>>,
+    race: Option<Race>,
 }
 
 impl<P> LeaderReplica<P> {
@@ -132,6 +136,7 @@ impl<P> LeaderReplica<P> {
             high_watermark: start.high_watermark,
             acknowledged_early: Offset::ZERO,
             producers: VecDeque::new(),
+            race: None,
         };
         replica.meet_followers(now);
         // Nothing waits yet, so nothing is released.
@@ -190,6 +195,7 @@ impl<P> LeaderReplica<P> {
         if membership.partition_epoch > self.membership.partition_epoch {
             // The proposal was committed, or another change has overtaken it.
             self.proposed = None;
+            self.race = None;
         }
         self.membership = membership;
         self.meet_followers(now);
@@ -365,10 +371,7 @@ impl<P> LeaderReplica<P> {
         if membership.in_sync.len() < min_in_sync || membership.has_eligible_leaders {
             return None;
         }
-        let mut to = match self.rule {
-            CommitRule::Synced => self.synced,
-            CommitRule::Written => self.flush.written(self.synced, self.log_end),
-        };
+        let mut to = self.own_position();
         for follower in &self.followers {
             let counts = membership.in_sync.contains(&follower.id) || self.is_proposed(follower.id);
             if counts {
@@ -376,6 +379,14 @@ impl<P> LeaderReplica<P> {
             }
         }
         Some(to)
+    }
+
+    /// The offset up to which this replica counts for the high watermark.
+    fn own_position(&self) -> Offset {
+        match self.rule {
+            CommitRule::Synced => self.synced,
+            CommitRule::Written => self.flush.written(self.synced, self.log_end),
+        }
     }
 
     fn is_proposed(&self, id: BrokerId) -> bool {

@@ -49,6 +49,7 @@ mod verification;
 
 use serde::{Deserialize, Serialize};
 
+use crate::metadata::MetadataImage;
 use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, Offset};
 
 pub use beyond_end::{BeyondEndRead, ReadsBeyondEnd};
@@ -77,6 +78,16 @@ pub struct Membership {
     pub min_in_sync: usize,
     /// Whether replicas outside of the ISR may be elected (KIP-966). While they may, nothing is committed.
     pub has_eligible_leaders: bool,
+}
+
+impl Membership {
+    /// Whether a follower on this broker may join the ISR once it has caught up. A slow one may only if writes need it.
+    pub fn admits(&self, broker: BrokerId, image: &MetadataImage) -> bool {
+        match self.in_sync.len() < self.min_in_sync {
+            true => image.is_active(broker),
+            false => image.is_fit(broker),
+        }
+    }
 }
 
 /// A log's history of leader epochs.

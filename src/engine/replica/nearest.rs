@@ -84,6 +84,7 @@ mod tests {
             rack: Some("a".into()),
             state,
             metadata_version_max: None,
+            slowness: None,
         };
         let rack = |listener, state| {
             let broker = broker(listener, state);

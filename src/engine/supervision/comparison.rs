@@ -161,7 +161,12 @@ impl Supervision {
             .iter()
             .copied()
             .filter(|it| *it != self.node);
-        let followers = Vec::from_iter(others.filter(|it| self.image.is_active(*it)));
+        let needs_replicas = !partition.eligible_leaders.is_empty();
+        let may_be_in_sync = |id: &BrokerId| match needs_replicas || partition.isr.contains(id) {
+            true => self.image.is_active(*id),
+            false => self.image.is_fit(*id),
+        };
+        let followers = Vec::from_iter(others.filter(may_be_in_sync));
         let is_compared = sleeper.compared_in == Some(partition.leader_epoch);
         let needs_asking = followers
             .iter()

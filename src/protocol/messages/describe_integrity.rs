@@ -15,6 +15,8 @@ pub const UNCHECKED: &str = "unchecked";
 pub const LEADERLESS: &str = "leaderless";
 /// A replica of a tiered topic is on a broker that doesn't have the cluster's bucket.
 pub const NO_BUCKET: &str = "no-bucket";
+/// A broker is much slower than its peers, and has handed over its partitions. This finding is about no partition.
+pub const SLOW: &str = "slow";
 
 /// Identifies this API as a type.
 pub struct Api;
@@ -38,16 +40,16 @@ pub struct Response {
     pub findings: Vec<Finding>,
 }
 
-/// Something that is wrong with a replica.
+/// Something that is wrong with a replica or a broker.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Kafka)]
 pub struct Finding {
-    /// The partition's topic.
+    /// The partition's topic; empty for `slow`.
     pub topic: String,
-    /// The partition's number.
+    /// The partition's number; -1 for `slow`.
     pub partition: i32,
     /// The replica's broker; -1 for `leaderless`.
     pub broker_id: BrokerId,
-    /// `damaged`, `diverged`, `unchecked`, `leaderless` or `no-bucket`.
+    /// `damaged`, `diverged`, `unchecked`, `leaderless`, `no-bucket` or `slow`.
     pub kind: String,
     /// The place or the reason.
     pub text: String,

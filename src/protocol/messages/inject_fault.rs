@@ -15,9 +15,9 @@ pub struct Request {
     pub kind: String,
     /// The actor's name; empty for the disk and the clock.
     pub name: String,
-    /// `stop`, `panic` or `stall`; for the disk `fill` or `free`; for the clock `set`.
+    /// `stop`, `panic` or `stall`; for the disk `fill`, `free` or `slow`; for the clock `set`.
     pub fault: String,
-    /// For `stall` the time in milliseconds, for `fill` the bytes that still fit, for `set` the milliseconds ahead.
+    /// For `stall` and `slow` the time in milliseconds, for `fill` the bytes that still fit, for `set` the milliseconds ahead.
     pub amount: i64,
 }
 

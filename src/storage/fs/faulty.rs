@@ -217,7 +217,14 @@ impl FaultyFs {
     /// Whether the process has no file descriptors left: then no file can be opened or created, and
     /// no directory synced.
     pub fn fail_opens(&self, fail: bool) {
-        self.state().faults.opens_fail = fail;
+        self.fail_some_opens(0..if fail { u64::MAX } else { 0 });
+    }
+
+    /// The same for the opens with these numbers, counted from now on. Returns the number of opens since the previous call.
+    pub fn fail_some_opens(&self, numbers: std::ops::Range<u64>) -> u64 {
+        let faults = &mut self.state().faults;
+        faults.failing_opens = numbers;
+        faults.opens.take()
     }
 
     /// Calls `call` before each read and sync of a file. It may block.

@@ -10,7 +10,6 @@
 
 #[cfg(test)]
 mod damage;
-mod device;
 #[cfg(any(test, feature = "chaos"))]
 mod faulty;
 #[cfg(feature = "chaos")]
@@ -20,6 +19,8 @@ mod random;
 mod real;
 pub(crate) mod reserve;
 mod send;
+#[cfg(feature = "chaos")]
+pub mod slow_disk;
 #[cfg(feature = "chaos")]
 mod synced_mark;
 mod volume;
@@ -35,13 +36,12 @@ use thiserror::Error;
 
 #[cfg(test)]
 pub(crate) use damage::Damage;
-pub use device::BlockDevice;
 #[cfg(any(test, feature = "chaos"))]
 pub use faulty::{FaultyFs, Io};
 #[cfg(any(test, feature = "chaos"))]
 pub use random::Random;
 pub(crate) use real::drop_cache;
-pub use real::{RealFs, RemovedFile, free_in_background};
+pub use real::{RealFs, RemovedFile, free_in_background, written_bytes};
 pub(crate) use send::Generation;
 pub use send::VerifiedRange;
 
@@ -116,6 +116,11 @@ pub trait File: fmt::Debug + Send + Sync {
 
     /// Whether the file is known to be deleted, so that only open handles keep its space.
     fn is_deleted(&self) -> bool {
+        false
+    }
+
+    /// Whether the path is known to lead to another file now, or to none.
+    fn is_displaced(&self, _path: &Path) -> bool {
         false
     }
 

@@ -5,6 +5,7 @@ use std::io::{self, IoSlice};
 use std::ops::Range;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 use std::thread;
 use std::time::{Duration, Instant, UNIX_EPOCH};
@@ -25,6 +26,13 @@ const SLICES_A_WRITE_MAX: usize = 1024;
 const FREE_BYTES: u64 = 2 << 20;
 /// The longest pause between two steps, even if the disk hung.
 const FREE_REST_MAX: Duration = Duration::from_millis(100);
+
+static WRITTEN_BYTES: AtomicU64 = AtomicU64::new(0);
+
+/// All that this process has written through [`RealFs`].
+pub fn written_bytes() -> u64 {
+    WRITTEN_BYTES.load(Relaxed)
+}
 
 /// The operating system's file system.
 ///
@@ -160,6 +168,7 @@ impl File for RealFile {
                 Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
                 Ok(written) => {
                     position += written as u64;
+                    WRITTEN_BYTES.fetch_add(written as u64, Relaxed);
                     IoSlice::advance_slices(&mut rest, written);
                 }
                 Err(Errno::INTR) => {}
@@ -201,6 +210,8 @@ impl File for RealFile {
     }
 
     fn sync_data(&self) -> io::Result<()> {
+        #[cfg(feature = "chaos")]
+        super::slow_disk::delay_sync();
         self.file.sync_data().map_err(sync_failed)
     }
 
@@ -226,6 +237,14 @@ impl File for RealFile {
 
     fn is_deleted(&self) -> bool {
         self.file.metadata().is_ok_and(|it| it.nlink() == 0)
+    }
+
+    fn is_displaced(&self, path: &Path) -> bool {
+        let identity = |found: fs::Metadata| (found.dev(), found.ino());
+        match (self.file.metadata(), fs::metadata(path)) {
+            (Ok(own), Ok(named)) => identity(own) != identity(named),
+            (_, named) => named.is_err_and(|error| error.kind() == io::ErrorKind::NotFound),
+        }
     }
 
     fn modified(&self) -> io::Result<Timestamp> {
@@ -316,6 +335,8 @@ impl FileSystem for RealFs {
     }
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
+        #[cfg(feature = "chaos")]
+        super::slow_disk::delay_sync();
         fs::File::open(dir)?.sync_all().map_err(sync_failed)
     }
 

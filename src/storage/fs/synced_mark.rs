@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use std::io::{self, IoSlice};
 use std::ops::Range;
 use std::os::unix::fs::MetadataExt;
+use std::path::Path;
 use std::sync::{Arc, Mutex, Weak};
 
 use rustix::fs::XattrFlags;
@@ -216,6 +217,10 @@ impl File for MarkedFile {
 
     fn is_deleted(&self) -> bool {
         self.file.is_deleted()
+    }
+
+    fn is_displaced(&self, path: &Path) -> bool {
+        self.file.is_displaced(path)
     }
 
     fn modified(&self) -> io::Result<Timestamp> {

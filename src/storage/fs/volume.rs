@@ -14,6 +14,8 @@ static HAS_FAILED: AtomicBool = AtomicBool::new(false);
 
 /// Writes all changes of a directory's file system to disk.
 pub(super) fn write_back(dir: &fs::File) -> io::Result<()> {
+    #[cfg(feature = "chaos")]
+    super::slow_disk::delay_sync();
     platform()
         .write_back(dir)
         .inspect_err(|_| HAS_FAILED.store(true, SeqCst))

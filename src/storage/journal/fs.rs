@@ -172,6 +172,10 @@ impl File for JournaledFile {
         self.file.is_deleted()
     }
 
+    fn is_displaced(&self, path: &Path) -> bool {
+        self.file.is_displaced(path)
+    }
+
     fn modified(&self) -> io::Result<Timestamp> {
         self.file.modified()
     }

@@ -82,6 +82,7 @@ impl Log {
     /// Starts to close the log, which refuses appends from now on.
     pub fn begin_close(&mut self) -> Result<CloseJob, LogError> {
         self.check_not_failed()?;
+        self.check_in_place()?;
         self.failure = Some("it is closed".into());
         self.compaction.0.set();
         Ok(self.prepare_close())

@@ -155,6 +155,17 @@ impl LogError {
         }
     }
 
+    /// Whether the process or the machine lacked descriptors or memory, which says nothing about the log.
+    pub fn is_lack_of_resources(&self) -> bool {
+        let number = self
+            .io_error()
+            .and_then(|(_, error)| Errno::from_io_error(error));
+        matches!(
+            number,
+            Some(Errno::MFILE | Errno::NFILE | Errno::NOMEM | Errno::NOLCK)
+        )
+    }
+
     /// The error code for the client.
     pub fn code(&self) -> ErrorCode {
         match self {

@@ -5,7 +5,7 @@
 //! rebuilt. A wrong one costs time, but never gives a wrong answer.
 //!
 //! Only the newest entries of the active segment are kept in memory, so thousands of partitions
-//! need little of it.
+//! need little of it. An index is open only while it is read or written, so they need no descriptors either.
 
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
@@ -203,8 +203,8 @@ pub(super) enum Soundness {
 pub(super) struct IndexWriter<E> {
     fs: Arc<dyn FileSystem>,
     path: PathBuf,
-    /// Created with the first entries.
-    written: Option<IndexFile>,
+    /// The number of entries in the file, which is created with the first ones.
+    written: u64,
     tail: Vec<E>,
     last: Option<E>,
 }
@@ -215,7 +215,7 @@ impl<E: Entry> IndexWriter<E> {
         IndexWriter {
             fs,
             path,
-            written: None,
+            written: 0,
             tail: Vec::new(),
             last: None,
         }
@@ -239,7 +239,7 @@ impl<E: Entry> IndexWriter<E> {
             file.file.set_len(sound * E::LEN as u64)?;
         }
         index.last = file.last()?;
-        index.written = Some(file);
+        index.written = sound;
         Ok(index)
     }
 
@@ -269,27 +269,27 @@ impl<E: Entry> IndexWriter<E> {
 
     /// Writes the entries in memory, without a sync.
     pub fn flush(&mut self) -> io::Result<()> {
-        if self.tail.is_empty() {
-            return Ok(());
+        match self.tail.is_empty() {
+            true => Ok(()),
+            false => self.write_tail().map(drop),
         }
-        let written = match &mut self.written {
-            Some(written) => written,
-            None => {
-                let file = self.fs.create(&self.path)?;
-                self.written.insert(IndexFile { file, entries: 0 })
-            }
+    }
+
+    fn write_tail(&mut self) -> io::Result<Arc<dyn File>> {
+        let file = match self.written {
+            0 => self.fs.create(&self.path)?,
+            _ => self.fs.open(&self.path)?,
         };
         let mut bytes = Vec::with_capacity(self.tail.len() * E::LEN);
         for entry in &self.tail {
             entry.encode(&mut bytes);
         }
-        let position = written.entries * E::LEN as u64;
-        written
-            .file
-            .write_vectored_at(&[IoSlice::new(&bytes)], position)?;
-        written.entries += self.tail.len() as u64;
+        if !bytes.is_empty() {
+            file.write_vectored_at(&[IoSlice::new(&bytes)], self.written * E::LEN as u64)?;
+        }
+        self.written += self.tail.len() as u64;
         self.tail.clear();
-        Ok(())
+        Ok(file)
     }
 
     /// The last entry whose key isn't above `key`.
@@ -298,20 +298,17 @@ impl<E: Entry> IndexWriter<E> {
         if let Some(entry) = after.checked_sub(1).and_then(|at| self.tail.get(at)) {
             return Ok(Some(*entry));
         }
-        match &self.written {
-            Some(written) => written.lookup(key),
-            None => Ok(None),
+        if self.written == 0 {
+            return Ok(None);
         }
+        let (file, entries) = (self.fs.open_read_only(&self.path)?, self.written);
+        IndexFile { file, entries }.lookup(key)
     }
 
     /// Writes everything and returns the file, which must be synced. An index without entries gets
     /// an empty file.
     pub fn finish(mut self) -> io::Result<Arc<dyn File>> {
-        self.flush()?;
-        match self.written {
-            Some(written) => Ok(written.file),
-            None => self.fs.create(&self.path),
-        }
+        self.write_tail()
     }
 }
 

@@ -100,12 +100,12 @@ pub use transactions::{
 use self::compaction::{CancelOnDrop, Leftovers};
 use self::epochs::LeaderEpochs;
 use self::producer_state::ProducerState;
-use self::read::ReadHints;
+use self::read::{KeptFile, ReadHints};
 pub(crate) use self::segment::LargestTimestamp;
 use self::segment::{ActiveSegment, SealedSegment};
 use self::sync::Unsynced;
 use super::checkpoint::{CheckpointJob, CheckpointOrder, LogCheckpoint, Producers, Segments};
-use super::fs::{File, FileSystem};
+use super::fs::FileSystem;
 use super::lease::Lease;
 use super::log_marker::LogMarker;
 use klamm_model::{DirectIo, LeaderEpoch, Offset, Timestamp};
@@ -205,8 +205,8 @@ pub struct Log {
     /// How often the log was truncated. A sync from before a truncation doesn't count.
     truncations: u64,
     hints: Arc<ReadHints>,
-    /// The base offset and open file of the sealed segment that was read last.
-    last_read: RefCell<Option<(Offset, Arc<dyn File>)>>,
+    /// The sealed segment that was read last.
+    last_read: RefCell<Option<KeptFile>>,
     checkpoint_order: Arc<CheckpointOrder>,
     checkpoint_number: Cell<u64>,
     /// The log is compacted below this offset.

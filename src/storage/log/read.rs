@@ -9,6 +9,7 @@ mod drop_behind;
 mod extent;
 mod hints;
 mod in_memory;
+mod kept_file;
 mod tail_cache;
 mod verify;
 
@@ -19,6 +20,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use self::hints::{FinishedRead, ReadBounds};
+pub(super) use self::kept_file::KeptFile;
 use super::direct::DirectFile;
 use super::epochs::LeaderEpochs;
 use super::read_buffers::Buffer;
@@ -458,13 +460,14 @@ impl Log {
             return Ok(self.active.file.clone());
         }
         let mut last_read = self.last_read.borrow_mut();
-        if let Some((_, file)) = last_read.as_ref().filter(|(open, _)| *open == base) {
-            return Ok(file.clone());
+        if let Some(kept) = last_read.as_ref().filter(|kept| kept.base == base) {
+            return Ok(kept.file.clone());
         }
+        *last_read = None;
         let path = segment_path(&self.dir, base, LOG_SUFFIX);
         let file = self.fs.open_read_only(&path);
         let file = file.map_err(LogError::storage("open", &path))?;
-        *last_read = Some((base, file.clone()));
+        *last_read = KeptFile::new(base, file.clone());
         Ok(file)
     }
 }

@@ -230,7 +230,7 @@ impl Log {
             // An open file would keep its space.
             self.last_read
                 .get_mut()
-                .take_if(|(base, _)| gone.contains(base));
+                .take_if(|kept| gone.contains(&kept.base));
         }
         let checkpoint = self.checkpoint();
         if moves {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::read::KeptFile;
 use super::segment::ActiveSegment;
 use super::{Log, LogError};
 use klamm_model::Timestamp;
@@ -68,7 +69,7 @@ impl Log {
         self.write_snapshot(&self.producers, sealed.base, base);
         if let Some(file) = cached {
             // Its readers still find its end in the tail cache.
-            self.last_read.replace(Some((sealed.base, file)));
+            self.last_read.replace(KeptFile::new(sealed.base, file));
         }
         self.sealed.push_back(Arc::new(sealed));
         Ok(())

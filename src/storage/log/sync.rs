@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::Log;
+use super::{Log, LogError};
 use crate::checkpoint::CheckpointJob;
 use crate::fs::{File, FileSystem};
 use crate::journal::Appended;
@@ -229,6 +229,17 @@ impl Log {
             },
             _lease: self.lease.clone(),
         })
+    }
+
+    /// Fails the log if somebody has removed or replaced its active segment. A sync then saves nothing that the next run
+    /// would find, so this comes before every acknowledgement of one.
+    pub fn check_in_place(&mut self) -> Result<(), LogError> {
+        if self.has_failed() || !self.active.file.is_displaced(&self.active.path) {
+            return Ok(());
+        }
+        let path = self.active.path.display();
+        self.failure = Some(format!("{path} was removed or replaced while it was open"));
+        self.check_not_failed()
     }
 
     /// Records that a job has succeeded. It has no effect if the log was truncated meanwhile.

@@ -6,6 +6,7 @@
 //! Syncs need no fallback. On Apple's systems `fsync` leaves the data in the drive's cache, but the standard library's
 //! [`File::sync_data`] and [`File::sync_all`] use `F_FULLFSYNC` there.
 
+pub mod descriptors;
 #[cfg(target_os = "linux")]
 mod linux;
 mod portable;
@@ -31,6 +32,10 @@ pub const HUGE_PAGE_BYTES: usize = 2 << 20;
 
 /// The calls that differ between systems.
 pub trait Platform: Sync {
+    /// Finds the optional calls that a sandbox forbids, so that their fallbacks are used. Otherwise the first use of such a
+    /// call may kill the process. It starts processes, which is quick only while this one is small.
+    fn probe_optional_calls(&self) {}
+
     /// Reads what is in the page cache, without waiting for the disk. `None` if the first byte isn't known to be there.
     fn read_cached(
         &self,
@@ -111,9 +116,6 @@ pub trait Platform: Sync {
     fn is_write_back_reliable(&self, _file: &File) -> bool {
         false
     }
-
-    /// How many requests a block device has completed. `None` if there are no statistics of it.
-    fn completed_requests(&self, device: u64) -> Option<u64>;
 
     /// Makes a TCP socket send without pacing.
     fn disable_pacing(&self, socket: BorrowedFd<'_>) -> io::Result<()>;

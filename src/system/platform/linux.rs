@@ -1,5 +1,6 @@
 //! Linux's own calls, and its files in `/proc` and `/sys`.
 
+mod optional;
 mod raw;
 
 use std::ffi::OsStr;
@@ -18,13 +19,14 @@ use std::process::Command;
 
 use rustix::fs::{
     Advice, AtFlags, CWD, FallocateFlags, FsWord, Mode, OFlags, RenameFlags, StatFs, StatxFlags,
-    fadvise, fallocate, fcntl_getfl, fcntl_setfl, fstatfs, major, minor, open, renameat_with,
-    sendfile, statfs, statx, syncfs,
+    fadvise, fallocate, fcntl_getfl, fcntl_setfl, fstatfs, open, renameat_with, sendfile, statfs,
+    statx, syncfs,
 };
 use rustix::io::{Errno, ReadWriteFlags, pread, preadv2, retry_on_intr};
 use rustix::net::sockopt::set_tcp_congestion;
 use rustix::process::{Pid, Signal, getpid, getppid, nice};
 
+use self::optional::Optional;
 use super::portable::Portable;
 use super::{DIRECT_ALIGNMENT, Platform};
 
@@ -33,10 +35,6 @@ const CACHED_PIECE_BYTES_MAX: u64 = 2 << 20;
 /// Earlier kernels ignore some errors in `syncfs`.
 const SYNCFS_ERRORS_SINCE: (u32, u32) = (5, 17);
 const EXT4_AND_XFS: [FsWord; 2] = [0xef53, 0x5846_5342];
-/// The fields of [a block device's statistics][1] that count completed reads, writes, discards and flushes.
-///
-/// [1]: https://docs.kernel.org/block/stat.html
-const COMPLETED: [usize; 4] = [0, 4, 11, 15];
 /// A congestion control without pacing. Every Linux has it, and every user may choose it.
 const UNPACED: &str = "reno";
 /// Unit of the CPU times in `/proc`: USER_HZ is 100 on all supported architectures.
@@ -47,6 +45,13 @@ const BACKGROUND_NICENESS: i32 = 10;
 pub struct Linux;
 
 impl Platform for Linux {
+    fn probe_optional_calls(&self) {
+        let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
+        if status_field(&status, "Seccomp:") != Some("0") {
+            Optional::probe_all();
+        }
+    }
+
     fn read_cached(
         &self,
         file: &File,
@@ -54,15 +59,15 @@ impl Platform for Linux {
         position: u64,
     ) -> io::Result<Option<usize>> {
         let parts = &mut [IoSliceMut::new(buffer)];
-        match retry_on_intr(|| preadv2(file, parts, position, ReadWriteFlags::NOWAIT)) {
-            // Some file systems can't tell what is cached, and emulators such as QEMU lack the call.
+        match Optional::Preadv2.run(|| preadv2(file, parts, position, ReadWriteFlags::NOWAIT)) {
+            // Some file systems can't tell what is cached.
             Err(Errno::AGAIN | Errno::NOSYS | Errno::OPNOTSUPP) => Ok(None),
             read => Ok(Some(read?)),
         }
     }
 
     fn cached_bytes(&self, file: &File, range: Range<u64>) -> Option<u64> {
-        Some(raw::cached_pages(file, &range)? * raw::page_bytes() as u64)
+        Some(cached_pages(file, &range)? * raw::page_bytes() as u64)
     }
 
     fn read_direct(
@@ -97,7 +102,7 @@ impl Platform for Linux {
             Mode::empty(),
         )?;
         // ext2 and ext3 have the same number as ext4, but fail here.
-        fallocate(&file, FallocateFlags::KEEP_SIZE, 0, 1)?;
+        Optional::Fallocate.run(|| fallocate(&file, FallocateFlags::KEEP_SIZE, 0, 1))?;
         Ok(file.into())
     }
 
@@ -107,7 +112,9 @@ impl Platform for Linux {
 
     fn prepare_sending(&self, file: &File) -> bool {
         // The advice doubles the read-ahead.
-        is_sendable(file) && fadvise(file, 0, None, Advice::Sequential).is_ok()
+        Optional::Sendfile.is_available()
+            && is_sendable(file)
+            && advise(file, 0, None, Advice::Sequential).is_ok()
     }
 
     fn send_cached(
@@ -118,13 +125,14 @@ impl Platform for Linux {
     ) -> io::Result<usize> {
         let page_bytes = raw::page_bytes() as u64;
         let pages = range.end.div_ceil(page_bytes) - range.start / page_bytes;
-        if raw::cached_pages(file, &range) != Some(pages) {
+        if cached_pages(file, &range) != Some(pages) {
             return Ok(0);
         }
         let bytes = (range.end - range.start) as usize;
-        Ok(retry_on_intr(|| {
-            sendfile(socket, file, Some(&mut range.start), bytes)
-        })?)
+        match Optional::Sendfile.run(|| sendfile(socket, file, Some(&mut range.start), bytes)) {
+            Err(Errno::NOSYS) => Ok(0),
+            sent => Ok(sent?),
+        }
     }
 
     /// Writes the same bytes again, directly. Advice would leave a page that is in use.
@@ -138,7 +146,7 @@ impl Platform for Linux {
         let block = &mut memory[skipped..][..DIRECT_ALIGNMENT];
         let start = position - position % DIRECT_ALIGNMENT as u64;
         let len = file.metadata()?.len();
-        if position >= len || raw::cached_pages(&file, &(position..position + 1)) == Some(0) {
+        if position >= len || cached_pages(&file, &(position..position + 1)) == Some(0) {
             return Ok(());
         }
         if file
@@ -168,47 +176,42 @@ impl Platform for Linux {
     /// reboot, even if they were synced.
     fn reconcile_cache(&self, file: &File, position: u64) -> io::Result<()> {
         let from = position / CACHED_PIECE_BYTES_MAX * CACHED_PIECE_BYTES_MAX;
-        Ok(fadvise(file, from, None, Advice::DontNeed)?)
+        match advise(file, from, None, Advice::DontNeed) {
+            Err(Errno::NOSYS) => Portable.reconcile_cache(file, position),
+            dropped => Ok(dropped?),
+        }
     }
 
     fn evict(&self, file: &File, range: Range<u64>) {
         if let Some(len) = NonZero::new(range.end - range.start) {
             // If it fails, the pages stay.
-            let _ = fadvise(file, range.start, Some(len), Advice::DontNeed);
+            let _ = advise(file, range.start, Some(len), Advice::DontNeed);
         }
     }
 
     fn preallocate(&self, file: &File, position: u64, len: u64) -> io::Result<()> {
-        match retry_on_intr(|| fallocate(file, FallocateFlags::KEEP_SIZE, position, len)) {
+        match Optional::Fallocate.run(|| fallocate(file, FallocateFlags::KEEP_SIZE, position, len))
+        {
             Err(Errno::NOSYS | Errno::OPNOTSUPP) => Portable.preallocate(file, position, len),
             allocated => Ok(allocated?),
         }
     }
 
     fn replace(&self, from: &Path, to: &Path) -> io::Result<()> {
-        match renameat_with(CWD, from, CWD, to, RenameFlags::EXCHANGE) {
+        match Optional::Renameat2.run(|| renameat_with(CWD, from, CWD, to, RenameFlags::EXCHANGE)) {
             Err(Errno::INVAL | Errno::NOSYS | Errno::OPNOTSUPP) => Portable.replace(from, to),
             exchanged => Ok(exchanged?),
         }
     }
 
     fn write_back(&self, file: &File) -> io::Result<()> {
-        Ok(syncfs(file)?)
+        Ok(Optional::Syncfs.run(|| syncfs(file))?)
     }
 
     fn is_write_back_reliable(&self, file: &File) -> bool {
-        kernel_version().is_some_and(|it| it >= SYNCFS_ERRORS_SINCE)
+        Optional::Syncfs.is_available()
+            && kernel_version().is_some_and(|it| it >= SYNCFS_ERRORS_SINCE)
             && fstatfs(file).is_ok_and(|it| EXT4_AND_XFS.contains(&it.f_type))
-    }
-
-    fn completed_requests(&self, device: u64) -> Option<u64> {
-        let path = format!("/sys/dev/block/{}:{}/stat", major(device), minor(device));
-        let text = fs::read_to_string(path).ok()?;
-        let fields = text.split_whitespace().map_while(|it| it.parse().ok());
-        let fields: Vec<u64> = fields.collect();
-        // Older kernels have fewer fields.
-        let counts = COMPLETED.iter().filter_map(|field| fields.get(*field));
-        (!fields.is_empty()).then(|| counts.sum())
     }
 
     fn disable_pacing(&self, socket: BorrowedFd<'_>) -> io::Result<()> {
@@ -245,8 +248,10 @@ impl Platform for Linux {
 
     /// Unlike in POSIX, each thread has its own nice value.
     fn lower_thread_priority(&self) -> io::Result<()> {
-        nice(BACKGROUND_NICENESS)?;
-        Ok(())
+        match Optional::Setpriority.run(|| nice(BACKGROUND_NICENESS)) {
+            Ok(_) | Err(Errno::NOSYS) => Ok(()),
+            Err(error) => Err(error.into()),
+        }
     }
 
     /// A process shares its session with its real parent, unless it leads a new one.
@@ -284,6 +289,14 @@ impl Platform for Linux {
     }
 }
 
+fn cached_pages(file: &File, range: &Range<u64>) -> Option<u64> {
+    Optional::Cachestat.run(|| raw::cachestat(file, range)).ok()
+}
+
+fn advise(file: &File, from: u64, len: Option<NonZero<u64>>, advice: Advice) -> Result<(), Errno> {
+    Optional::Fadvise64.run(|| fadvise(file, from, len, advice))
+}
+
 fn kernel_version() -> Option<(u32, u32)> {
     let release = fs::read_to_string("/proc/sys/kernel/osrelease").ok()?;
     let mut numbers = release.split(['.', '-']).map_while(|it| it.parse().ok());
@@ -303,7 +316,7 @@ fn is_sendable(file: &File) -> bool {
         && fstatfs(file).is_ok_and(|it| supports_direct_writes(&it))
         // With larger pages, the cache's pieces exceed `CACHED_PIECE_BYTES_MAX`.
         && raw::page_bytes() == DIRECT_ALIGNMENT
-        && raw::cached_pages(file, &(0..1)).is_some()
+        && cached_pages(file, &(0..1)).is_some()
 }
 
 /// The memory limits of a process's control group and of its ancestors, in versions 1 and 2. `groups` is its

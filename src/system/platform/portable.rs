@@ -61,10 +61,6 @@ impl Platform for Portable {
         Ok(())
     }
 
-    fn completed_requests(&self, _: u64) -> Option<u64> {
-        None
-    }
-
     fn dropped_datagrams(&self, _: BorrowedFd<'_>) -> Option<u64> {
         None
     }

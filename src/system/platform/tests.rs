@@ -32,26 +32,6 @@ fn a_read_from_the_cache_returns_the_content_or_asks_for_a_plain_read() {
 }
 
 #[test]
-#[cfg(target_os = "linux")]
-fn without_preadv2_as_under_qemu_a_plain_read_is_asked_for() {
-    use seccompiler::{BpfProgram, SeccompAction, SeccompFilter, apply_filter};
-
-    let filter = SeccompFilter::new(
-        [(libc::SYS_preadv2, Vec::new())].into(),
-        SeccompAction::Allow,
-        SeccompAction::Errno(libc::ENOSYS as u32),
-        std::env::consts::ARCH.try_into().unwrap(),
-    );
-    let filter = BpfProgram::try_from(filter.unwrap()).unwrap();
-    // The filter stays with its thread.
-    let read = std::thread::spawn(move || {
-        apply_filter(&filter).unwrap();
-        platform().read_cached(file_with(b"content").as_file(), &mut [0; 8], 0)
-    });
-    assert_eq!(read.join().unwrap().unwrap(), None);
-}
-
-#[test]
 fn reconciling_the_cache_changes_neither_content_nor_age() {
     let content: Vec<u8> = (0..2_500_001).map(|n| (n % 251) as u8).collect();
     let modified = UNIX_EPOCH + Duration::from_secs(1_000);

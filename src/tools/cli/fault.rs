@@ -21,6 +21,8 @@ pub enum Command {
     FillDisk(FillDisk),
     /// End the simulation of a full disk
     FreeDisk(Broker),
+    /// Simulate a slow disk
+    SlowDisk(SlowDisk),
     /// Set the wall clock of the broker's process, until it restarts
     SetClock(SetClock),
 }
@@ -63,6 +65,15 @@ pub struct FillDisk {
 }
 
 #[derive(Debug, clap::Args)]
+pub struct SlowDisk {
+    #[command(flatten)]
+    broker: Broker,
+    /// How much longer each sync takes; 0 ends the simulation
+    #[arg(long, value_name = "MS")]
+    ms: u64,
+}
+
+#[derive(Debug, clap::Args)]
 pub struct SetClock {
     #[command(flatten)]
     broker: Broker,
@@ -80,6 +91,7 @@ pub async fn run(command: Command) -> Result<(), CliError> {
         }
         Command::FillDisk(FillDisk { broker, room }) => fill_disk(broker, Some(room)).await,
         Command::FreeDisk(broker) => fill_disk(broker, None).await,
+        Command::SlowDisk(SlowDisk { broker, ms }) => slow_disk(broker, ms).await,
         Command::SetClock(SetClock { broker, ahead_ms }) => set_clock(broker, ahead_ms).await,
     }
 }
@@ -100,6 +112,13 @@ async fn fill_disk(broker: Broker, room_bytes: Option<u64>) -> Result<(), CliErr
         Some(_) => "simulating a full disk",
         None => "stopped simulating a full disk",
     })
+}
+
+async fn slow_disk(broker: Broker, delay_ms: u64) -> Result<(), CliError> {
+    let admin = broker.bootstrap.admin().await?;
+    let delay = Duration::from_millis(delay_ms);
+    admin.slow_disk(broker.id.map(BrokerId), delay).await?;
+    print(&format!("each sync takes {delay_ms} ms longer"))
 }
 
 async fn set_clock(broker: Broker, ahead_ms: i64) -> Result<(), CliError> {

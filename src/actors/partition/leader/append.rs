@@ -131,6 +131,8 @@ impl PartitionLeader {
 
     /// Starts to sync and to replicate what was appended.
     pub(super) fn commit_appended(&mut self, context: &mut Context<Self>) {
+        let is_slow = |follower| self.isr.image().is_slow(follower);
+        self.replica.begin_race(is_slow, Uptime::now());
         self.keeper.appended(context);
         self.push_all(context);
         self.schedule_expiry(context);

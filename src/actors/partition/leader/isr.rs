@@ -12,7 +12,7 @@ use crate::controller::ControllerHandle;
 use klamm_engine::metadata::MetadataImage;
 use klamm_engine::metadata::alter_partition::{IsrChange, IsrMember, IsrOutcome};
 use klamm_engine::metadata::change::{Change, Decided};
-use klamm_engine::replica::IsrProposal;
+use klamm_engine::replica::{IsrProposal, Membership};
 use klamm_model::{BrokerId, Incarnation, PartitionEpoch, Uptime};
 
 /// How soon a proposal with an unknown outcome is repeated.
@@ -71,7 +71,7 @@ impl PartitionLeader {
     /// Proposes another ISR if followers have joined or fallen behind.
     pub(super) fn propose_isr(&mut self, context: &mut Context<Self>) {
         let lag_max_ms = i64::try_from(self.isr.lag_max.as_millis()).unwrap_or(i64::MAX);
-        let may_join = |id| self.isr.metadata.image().is_active(id);
+        let may_join = |membership: &Membership, id| membership.admits(id, &self.isr.image());
         let now = Uptime::now();
         let Some(proposal) = self.replica.propose_isr(lag_max_ms, now, may_join) else {
             return;

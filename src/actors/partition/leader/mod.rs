@@ -293,7 +293,9 @@ impl LogActor for PartitionLeader {
         let is_idle = self.deletions.is_empty()
             && self.recovery.is_none()
             && self.verifications.is_empty()
-            && self.replica.may_sleep(|id| image.is_active(id));
+            && self
+                .replica
+                .may_sleep(|membership, id| membership.admits(id, &image));
         is_idle.then(|| self.replica.epoch())
     }
 

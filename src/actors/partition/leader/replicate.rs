@@ -123,8 +123,10 @@ pub struct FollowerReplied {
 }
 
 impl PartitionLeader {
-    /// Pushes to each follower what it lacks, as far as its link allows.
+    /// Follows each change of a replica's position. Pushes to each follower what it lacks, as far as its link allows.
     pub(super) fn push_all(&mut self, context: &mut Context<Self>) {
+        let tally = &self.pushing.replicator.tally;
+        tally.add(self.replica.time_race(tally.threshold(), Uptime::now()));
         let followers: Vec<BrokerId> = self.replica.followers().collect();
         self.pushing.turns.retain(|id, _| followers.contains(id));
         for to in followers {

@@ -33,6 +33,13 @@ impl Events {
                 }
                 _ => {}
             }
+            match (before.is_slow(id), broker.slowness) {
+                (false, Some(cause)) => {
+                    self.add(time, "node_down", format!("Node {id} is slow: {cause}."))
+                }
+                (true, None) => self.add(time, "node_up", format!("Node {id} is no longer slow.")),
+                _ => {}
+            }
         }
         let (mut moved, mut lost) = (0, 0);
         for topic in after.topics_changed_since(before) {

@@ -1,10 +1,10 @@
 //! DescribeIntegrity: what scrubbing, verification and readers have found in this broker's logs. The active controller
-//! adds the partitions for which it can't elect a leader.
+//! adds the partitions for which it can't elect a leader, and the slow brokers.
 
 use crate::{ApiContext, Session};
 use klamm_engine::metadata::MetadataImage;
 use klamm_model::{BrokerId, Operation, Resource};
-use klamm_protocol::describe_integrity::{Finding, LEADERLESS, NO_BUCKET, Request, Response};
+use klamm_protocol::describe_integrity::{Finding, LEADERLESS, NO_BUCKET, Request, Response, SLOW};
 
 const FINDINGS_MAX: usize = 1000;
 
@@ -26,6 +26,16 @@ pub async fn answer(context: &ApiContext, _: Request, session: &Session) -> Resp
         .extend(without_bucket(&image, context.cluster.node));
     (response.findings)
         .retain(|it| session.allows(Operation::Describe, Resource::topic(&it.topic)));
+    if context.cluster.controller.active_broker() == context.cluster.node {
+        let slow = image.slow_brokers().map(|(broker_id, cause)| Finding {
+            topic: String::new(),
+            partition: -1,
+            broker_id,
+            kind: SLOW.into(),
+            text: cause.to_string(),
+        });
+        response.findings.extend(slow);
+    }
     response
 }
 

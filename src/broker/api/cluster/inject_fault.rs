@@ -1,4 +1,4 @@
-//! InjectFault: stops, panics or stalls an actor, fills the disk or sets the clock. Only in builds for chaos tests.
+//! InjectFault: stops, panics or stalls an actor, fills or slows the disk, or sets the clock. Only in builds for chaos tests.
 
 use std::time::Duration;
 
@@ -49,9 +49,10 @@ fn inject_into_disk(fault: &str, amount: u64) -> Result<(), Refusal> {
     let fault = match fault {
         "fill" => DiskFault::Fill { room_bytes: amount },
         "free" => DiskFault::Free,
+        "slow" => DiskFault::Slow { delay_ms: amount },
         other => {
             return Err(invalid(format!(
-                "a disk's fault must be fill or free, but is {other:?}"
+                "a disk's fault must be fill, free or slow, but is {other:?}"
             )));
         }
     };

@@ -129,6 +129,7 @@ pub(super) fn describe(image: &MetadataImage, change: &Change, part: usize) -> O
         | Change::RestoreTopic(_)
         | Change::RestoreSettings(_)
         | Change::RaiseVersion(_)
+        | Change::SetSlowness { .. }
         | Change::GiveUpLog { .. }
         | Change::RecoverPartitions { .. }
         | Change::DeposeLeader { .. }

@@ -3,6 +3,7 @@
 use std::cell::Cell;
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
+use std::os::fd::OwnedFd;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -14,7 +15,7 @@ use super::close_silent::close_on_request;
 use super::{Connection, ConnectionGauges, Reading};
 use crate::ConnectionLimits;
 use crate::budget::Reservation;
-use crate::listener::{Accepted, ConnectionPermit, ListenerState};
+use crate::listener::{Accepted, ConnectionPermit, ListenerState, TURNED_AWAY};
 use crate::reader::{FrameLimit, arrivals};
 use crate::request_order::RequestOrder;
 use crate::socket::{Socket, SocketReader, SocketWriter};
@@ -25,8 +26,12 @@ use klamm_security::audit::LoginEvent;
 use klamm_security::authentication::{ListenerSettings, Login, TlsSession};
 
 impl Connection {
-    /// Starts the actor on the current arbiter. The error is the reason why the connection is closed instead.
-    pub(crate) fn start(accepted: Accepted<impl Socket>) -> Result<(), String> {
+    /// Starts the actor on the current arbiter. The error is the reason why the connection is closed instead. `copy` is
+    /// another descriptor of the client's socket.
+    pub(crate) fn start(
+        accepted: Accepted<impl Socket>,
+        mut copy: Option<Arc<OwnedFd>>,
+    ) -> Result<(), String> {
         let (listener, context, address) = (accepted.listener, accepted.context, accepted.peer);
         let (settings, limits) = (listener.settings.clone(), listener.limits.clone());
         let encoding = settings.encoding;
@@ -48,6 +53,12 @@ impl Connection {
             .socket
             .into_split()
             .map_err(|error| error.to_string())?;
+        if let Some(tcp) = halves.0.tcp() {
+            if !context.clients.admit(tcp) {
+                return Err(TURNED_AWAY.into());
+            }
+            copy = None;
+        }
         let (reader, outbox) =
             start_writer(halves, &in_flight, &listener, address, accepted.permit);
         let arrivals = arrivals(
@@ -88,6 +99,7 @@ impl Connection {
                 status,
                 gauges,
                 reading: Reading::Requests,
+                _socket_copy: copy,
             }
         });
         Ok(())

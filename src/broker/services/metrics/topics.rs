@@ -18,7 +18,17 @@ pub fn of_cluster(cluster: &Cluster) -> Vec<Series> {
         let labels = Labels::new(&[("topic", topic.name.as_str())]);
         partitions.add(&labels, topic.partitions.len());
     }
-    vec![brokers, partitions]
+    let mut slow = Series::gauge(
+        "klamm_slow_broker",
+        "1 for each broker that is much slower than its peers",
+    );
+    for (broker, cause) in image.slow_brokers() {
+        slow.add(
+            &Labels::new(&[("broker", &broker.to_string()), ("cause", cause.name())]),
+            1,
+        );
+    }
+    vec![brokers, slow, partitions]
 }
 
 pub fn of_partitions(replicas: &Replicas, selection: &Selection) -> Vec<Series> {

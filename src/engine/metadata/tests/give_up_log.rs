@@ -114,6 +114,7 @@ fn the_last_complete_log_and_the_logs_of_others_cannot_be_given_up() {
         id: BrokerId(2),
         epoch,
         state: BrokerState::Fenced,
+        slowness: None,
     });
     assert_eq!(give_up(&mut image, 1), nobody);
 }

@@ -162,6 +162,7 @@ fn a_broker_registers_again_if_an_earlier_build_dropped_its_version() {
         id: broker.id,
         epoch: broker.epoch,
         state: BrokerState::Unfenced,
+        slowness: None,
     });
     let again = Change::RegisterBroker(registration_of(1, 1, Some(5)));
     assert_eq!(carry_out(&mut image, &again, &settings()), Ok(1));

@@ -22,6 +22,7 @@ mod quotas_and_roles;
 mod recover_partition;
 mod remote;
 mod replay;
+mod slowness;
 mod sweeps;
 mod topics;
 mod voters;

@@ -1,7 +1,7 @@
 //! The ISR that a leader proposes.
 
 use super::LeaderReplica;
-use crate::replica::Released;
+use crate::replica::{Membership, Released};
 use klamm_model::{BrokerId, LeaderEpoch, Uptime};
 
 /// The ISR that the leader asks the controller for.
@@ -24,7 +24,7 @@ impl<P> LeaderReplica<P> {
         &mut self,
         lag_max_ms: i64,
         now: Uptime,
-        may_join: impl Fn(BrokerId) -> bool,
+        may_join: impl Fn(&Membership, BrokerId) -> bool,
     ) -> Option<IsrProposal> {
         if self.proposed.is_some() {
             return None;
@@ -41,7 +41,7 @@ impl<P> LeaderReplica<P> {
             match in_sync.contains(id) {
                 true => !lags,
                 false => {
-                    may_join(*id)
+                    may_join(&self.membership, *id)
                         && !lags
                         && follower.may_join(self.rule, self.high_watermark, self.epoch_start)
                 }

@@ -116,12 +116,12 @@ impl<P> LeaderReplica<P> {
     }
 
     /// Whether the leader can end without leaving anything undone: everything is committed, the in-sync followers know
-    /// that, and the others are on brokers that aren't active.
-    pub fn may_sleep(&self, is_active: impl Fn(BrokerId) -> bool) -> bool {
+    /// that, and the others can't join them.
+    pub fn may_sleep(&self, may_join: impl Fn(&Membership, BrokerId) -> bool) -> bool {
         let needs_nothing =
             |follower: &Progress| match self.membership.in_sync.contains(&follower.id) {
                 true => follower.has_everything(self.log_end, self.bounds()),
-                false => !is_active(follower.id),
+                false => !may_join(&self.membership, follower.id),
             };
         self.high_watermark == self.log_end
             && self.proposed.is_none()

@@ -132,9 +132,9 @@ fn a_leader_is_not_at_rest_while_a_complete_follower_is_out_of_sync() {
     replica.sent(other, end, 0, Uptime(1));
     replica.acked(other, ack, Uptime(1));
     // The follower is still fenced, and will send nothing more.
-    assert_eq!(replica.propose_isr(1_000, Uptime(1), |_| false), None);
+    assert_eq!(replica.propose_isr(1_000, Uptime(1), |_, _| false), None);
     assert!(!replica.is_at_rest());
-    let proposal = replica.propose_isr(1_000, Uptime(2), |_| true).unwrap();
+    let proposal = replica.propose_isr(1_000, Uptime(2), |_, _| true).unwrap();
     membership.partition_epoch = 2;
     membership.in_sync = proposal.isr;
     replica.assign(membership, Uptime(3));

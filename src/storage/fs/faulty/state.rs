@@ -1,7 +1,9 @@
 //! The state of a [`FaultyFs`](super::FaultyFs), and the faults that its operations meet.
 
+use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::io;
+use std::ops::Range;
 use std::path::PathBuf;
 
 use super::super::{Random, sync_failed};
@@ -26,7 +28,9 @@ pub(super) struct Faults {
     /// The most that all files may have together.
     pub capacity_bytes: Option<u64>,
     pub syncs_fail: bool,
-    pub opens_fail: bool,
+    /// The numbers of the opens that fail, and how many there have been.
+    pub failing_opens: Range<u64>,
+    pub opens: Cell<u64>,
     pub reads_fail: bool,
 }
 
@@ -78,7 +82,8 @@ impl State {
     }
 
     pub fn check_can_open(&self) -> io::Result<()> {
-        match self.faults.opens_fail {
+        let number = self.faults.opens.replace(self.faults.opens.get() + 1);
+        match self.faults.failing_opens.contains(&number) {
             true => Err(io::Error::from_raw_os_error(EMFILE)),
             false => self.check_power(),
         }

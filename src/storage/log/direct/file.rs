@@ -3,6 +3,7 @@
 use std::io::ErrorKind::{InvalidInput, QuotaExceeded, StorageFull};
 use std::io::{self, IoSlice};
 use std::ops::Range;
+use std::path::Path;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
@@ -182,6 +183,10 @@ impl File for DirectFile {
 
     fn is_deleted(&self) -> bool {
         self.buffered.is_deleted()
+    }
+
+    fn is_displaced(&self, path: &Path) -> bool {
+        self.buffered.is_displaced(path)
     }
 
     fn set_modified(&self, at: Timestamp) -> io::Result<()> {

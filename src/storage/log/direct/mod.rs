@@ -105,6 +105,9 @@ impl Log {
         let active = &mut self.active;
         if active.direct.is_none() {
             let direct = self.fs.open_direct(&active.path)?;
+            if active.file.is_displaced(&active.path) || direct.is_displaced(&active.path) {
+                return Err(io::Error::other("it was replaced by another file"));
+            }
             let file = Arc::new(DirectFile::new(active.file.clone(), direct, active.size)?);
             active.file = file.clone();
             active.direct = Some(DirectWrites {

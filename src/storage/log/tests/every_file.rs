@@ -1,6 +1,8 @@
 //! Every kind of damage to every file that belongs to a log. It changes no answer, or it is reported.
 
 use std::collections::BTreeSet;
+use std::error::Error;
+use std::ops::ControlFlow;
 
 use super::*;
 use crate::data_dir::DataDir;
@@ -173,6 +175,52 @@ fn damage_to_any_file_changes_no_answer_or_is_reported() {
         .split(' ')
     {
         assert!(seen.contains(kind), "there was no {kind}");
+    }
+}
+
+/// Starts a node, uses its log in every way, and returns the first error.
+fn use_log(fs: &FaultyFs, expected: &[u8]) -> Result<(), Box<dyn Error>> {
+    let dir = DataDir::open(Arc::new(fs.clone()), Path::new("/data"))?;
+    dir.save_registration(2, true)?;
+    assert!(dir.lost_logs()?.is_empty());
+    let table = ReplicaTable::open(&dir, 2, &BTreeSet::new())?;
+    table.revoke(ID)?;
+    let node = Node { dir, table };
+    let mut log = node.open()?;
+    assert!(read_all_from(&log, Offset(0))? == expected);
+    let middle = Timestamp(NOW.0 + TRANSACTIONS / 2);
+    let found = log.find_timestamp(middle, log.end_offset())?;
+    assert_eq!(found.map(|found| found.offset), Some(Offset(TRANSACTIONS)));
+    let files = LogFiles::new(node.dir.file_system(), node.dir.log_location(&ID), || {
+        Known::Epoch(LeaderEpoch(i32::MAX))
+    });
+    let survey = files.survey(|_| ControlFlow::Continue(()))?;
+    assert_eq!(survey.unwrap().flaw(), None);
+    Ok(log.begin_close()?.run()?)
+}
+
+#[test]
+fn a_lack_of_descriptors_at_any_open_is_no_damage_and_changes_no_answer() {
+    let (written, _) = history(1);
+    let expected = answers(&written.restart()).unwrap();
+    for fs in [written.restart(), written.crash()] {
+        let counting = fs.restart();
+        use_log(&counting, &expected.0).unwrap();
+        let opens = counting.fail_some_opens(0..0);
+        for failing in (0..opens).flat_map(|first| [first..first + 1, first..u64::MAX]) {
+            let fs = fs.restart();
+            fs.fail_some_opens(failing.clone());
+            if let Err(error) = use_log(&fs, &expected.0) {
+                let is_named = error.to_string().contains("Too many open files");
+                let of_log = error.downcast_ref::<LogError>();
+                let is_lack = of_log.is_none_or(LogError::is_lack_of_resources);
+                assert!(is_named && is_lack, "opens {failing:?}: {error}");
+            }
+            assert!(
+                answers(&fs.restart()).unwrap() == expected,
+                "opens {failing:?}"
+            );
+        }
     }
 }
 

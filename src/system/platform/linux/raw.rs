@@ -1,17 +1,21 @@
 //! The system calls that have no safe wrapper in `rustix`. This is the only unsafe code of the broker.
 
 use std::fs::File;
+use std::io;
 use std::mem::MaybeUninit;
 use std::ops::Range;
 use std::os::fd::AsRawFd;
 use std::os::unix::process::CommandExt;
 use std::process::Command;
 
-use rustix::io::Errno;
-use rustix::process::{Pid, Signal, getpid, getppid, set_parent_process_death_signal};
+use rustix::io::{Errno, retry_on_intr};
+use rustix::process::{
+    DumpableBehavior, Pid, Signal, WaitOptions, getpid, getppid, set_dumpable_behavior,
+    set_parent_process_death_signal, waitpid,
+};
 
 /// `libc` lacks these two. They are the same on x86-64 and ARM.
-const SYS_CACHESTAT: libc::c_long = 451;
+pub const SYS_CACHESTAT: libc::c_long = 451;
 const F_SETSIG: libc::c_int = 10;
 
 pub fn page_bytes() -> usize {
@@ -19,8 +23,8 @@ pub fn page_bytes() -> usize {
     unsafe { libc::sysconf(libc::_SC_PAGESIZE) as usize }
 }
 
-/// How many pages of a range are in the page cache. `None` before Linux 6.5.
-pub fn cached_pages(file: &File, range: &Range<u64>) -> Option<u64> {
+/// How many pages of a range are in the page cache. Linux has this call since 6.5.
+pub fn cachestat(file: &File, range: &Range<u64>) -> Result<u64, Errno> {
     let (range, mut counts) = ([range.start, range.end - range.start], [0u64; 5]);
     // SAFETY: the arrays have the layouts of `struct cachestat_range` and `struct cachestat`.
     let result = unsafe {
@@ -32,7 +36,30 @@ pub fn cached_pages(file: &File, range: &Range<u64>) -> Option<u64> {
             0,
         )
     };
-    (result == 0).then_some(counts[0])
+    (result == 0).then_some(counts[0]).ok_or_else(last_error)
+}
+
+fn last_error() -> Errno {
+    Errno::from_io_error(&io::Error::last_os_error()).unwrap_or(Errno::IO)
+}
+
+/// Whether a system call kills a child process or is refused, if all its arguments are invalid.
+pub fn is_forbidden(number: libc::c_long) -> bool {
+    const INVALID: libc::c_long = -1;
+    // SAFETY: the child only makes system calls, and neither allocates nor locks. With these arguments the call has no effect.
+    let child = unsafe {
+        let child = libc::fork();
+        if child == 0 {
+            // No core dump if it is killed.
+            _ = set_dumpable_behavior(DumpableBehavior::NotDumpable);
+            libc::syscall(number, INVALID, INVALID, INVALID, INVALID, INVALID, INVALID);
+            libc::_exit(matches!(last_error(), Errno::PERM | Errno::NOSYS).into());
+        }
+        child
+    };
+    let wait = |child| retry_on_intr(|| waitpid(Some(child), WaitOptions::empty())).ok()?;
+    let ended = Pid::from_raw(child.max(0)).and_then(wait);
+    ended.is_some_and(|(_, status)| status.exit_status() != Some(0))
 }
 
 /// Whether the kernel grants a write lease, which it does only if nobody else has the file open.

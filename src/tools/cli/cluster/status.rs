@@ -14,7 +14,7 @@ use klamm_admin::brokers::BROKER_TIMEOUT;
 use klamm_client::PartitionMetadata;
 use klamm_model::{Operation, Resource};
 use klamm_protocol::describe_integrity::{
-    DAMAGED, DIVERGED, Finding, LEADERLESS, NO_BUCKET, UNCHECKED,
+    DAMAGED, DIVERGED, Finding, LEADERLESS, NO_BUCKET, SLOW, UNCHECKED,
 };
 
 const ACTIVE: &str = "active";
@@ -22,8 +22,8 @@ const FINDINGS_LISTED_MAX: usize = 20;
 
 #[derive(Debug, clap::Args)]
 pub struct Status {
-    /// Exit with 1 unless the cluster is healthy: the metadata quorum has a majority, all brokers are active and
-    /// reachable, and all partitions that this user may describe have a leader, all replicas in sync, no known damage,
+    /// Exit with 1 unless the cluster is healthy: the metadata quorum has a majority, all brokers are active,
+    /// reachable and not slow, and all partitions that this user may describe have a leader, all replicas in sync, no known damage,
     /// and if they are tiered, the bucket on all their brokers
     #[arg(long)]
     check: bool,
@@ -60,6 +60,8 @@ struct ShownBroker {
     rack: Option<String>,
     /// Registered, but unreachable for the controller.
     fenced: bool,
+    /// Why it is much slower than its peers; null if it isn't.
+    slow: Option<String>,
     /// Gets no new partitions. False if the broker doesn't tell.
     cordoned: bool,
     /// Number of partitions with a replica here; of these, how many are in sync and led here.
@@ -79,6 +81,7 @@ impl ShownBroker {
     fn state(&self) -> &'static str {
         match (self.fenced, self.process_id) {
             (true, _) => "fenced",
+            _ if self.slow.is_some() => SLOW,
             (false, None) => "unreachable",
             (false, Some(_)) => ACTIVE,
         }
@@ -154,6 +157,10 @@ async fn gather(bootstrap: &Bootstrap) -> Result<Shown, CliError> {
         remove_offline_leaders(&admin, &answering, &mut topics).await;
         findings = findings::gather(&admin, &answering).await;
     }
+    let slow = findings.extract_if(.., |finding| finding.kind == SLOW);
+    let mut slow: HashMap<_, _> = slow
+        .map(|finding| (finding.broker_id, finding.text))
+        .collect();
     let cordoned = cordon::cordoned(bootstrap, &admin, answering).await;
     let partitions: Vec<_> = topics.iter().flat_map(|topic| &topic.partitions).collect();
     let times_left = match bootstrap.security.client()?.tls() {
@@ -179,6 +186,7 @@ async fn gather(bootstrap: &Bootstrap) -> Result<Shown, CliError> {
                     port: broker.port,
                     rack: broker.rack,
                     fenced: broker.is_fenced,
+                    slow: slow.remove(&id),
                     cordoned: cordoned.contains(&id),
                     replicas: count(&|partition| partition.replicas.contains(&id)),
                     in_sync: count(&|partition| partition.in_sync.contains(&id)),
@@ -227,6 +235,14 @@ fn text(shown: &Shown) -> Text {
     }
     text.push_paragraph(brokers.text());
     text.push(Text::from_iter(shown.brokers.iter().filter_map(warning)));
+    let slowness = |broker: &ShownBroker| {
+        Some(format!(
+            "Broker {} is slow: {}.",
+            broker.id,
+            broker.slow.as_ref()?
+        ))
+    };
+    text.push_paragraph(Text::from_iter(shown.brokers.iter().filter_map(slowness)));
     text.push_paragraph(shown.quorum.as_ref().map(quorum::text).unwrap_or_default());
     let (listed, more) = shown
         .findings
@@ -237,7 +253,7 @@ fn text(shown: &Shown) -> Text {
     }
     if shown.findings.iter().any(|it| it.kind == LEADERLESS) {
         text.push(
-            "`klamm topic elect TOPIC --unclean` elects the longest log, which may lack records."
+            "`klamm topic elect TOPIC --unclean --dry-run` shows what each choice of a leader drops."
                 .to_owned(),
         );
     }

@@ -55,8 +55,10 @@ struct Problem {
 #[derive(Serialize, JsonSchema)]
 struct Node {
     id: i32,
-    /// `up`, `down`, or `unreachable` if the controller hasn't fenced it but it doesn't answer.
+    /// `up`, `down`, `slow`, or `unreachable` if the controller hasn't fenced it but it doesn't answer.
     state: &'static str,
+    /// Why it is much slower than its peers; null if it isn't.
+    slowness: Option<String>,
     is_controller: bool,
     rack: Option<String>,
     /// What it advertises, by the names of its listeners.
@@ -188,7 +190,7 @@ impl Census {
                 let preferred = partition
                     .replicas
                     .first()
-                    .filter(|it| partition.isr.contains(it));
+                    .filter(|id| partition.isr.contains(id) && !call.image.is_slow(**id));
                 census.misplaced_leaders +=
                     usize::from(preferred.is_some_and(|it| *it != partition.leader));
                 if census.placements.len() < PLACEMENTS_MAX && !is_internal(call, name) {
@@ -243,9 +245,11 @@ impl Node {
             id: broker.id.0,
             state: match (broker.is_fenced(), usage.missing.contains_key(&broker.id)) {
                 (true, _) => "down",
+                _ if broker.slowness.is_some() => "slow",
                 (false, true) => "unreachable",
                 (false, false) => "up",
             },
+            slowness: broker.slowness.map(|cause| cause.to_string()),
             is_controller: broker.id == call.controller,
             rack: broker.rack.clone(),
             addresses: (broker
@@ -322,7 +326,15 @@ fn problems(
         add(false, text, remedy, topics);
     }
     for node in nodes {
-        if node.state != "up" {
+        if let Some(cause) = &node.slowness {
+            let remedy = "The other nodes have taken over its partitions, and it returns when it is quick again. Check its machine.";
+            add(
+                false,
+                format!("Node {} is slow: {cause}.", node.id),
+                remedy,
+                Vec::new(),
+            );
+        } else if node.state != "up" {
             let remedy = "Start it again. If it is gone for good, see `klamm cluster replace`.";
             add(
                 false,

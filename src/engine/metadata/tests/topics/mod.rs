@@ -42,7 +42,12 @@ fn with_state(image: &MetadataImage, broker: i32, state: BrokerState) -> Metadat
         BrokerId(broker),
         image.broker(BrokerId(broker)).unwrap().epoch,
     );
-    image.replay(&MetadataCommand::ChangeBrokerState { id, epoch, state });
+    image.replay(&MetadataCommand::ChangeBrokerState {
+        id,
+        epoch,
+        state,
+        slowness: None,
+    });
     image
 }
 

@@ -1,0 +1,137 @@
+//! Sick and busy nodes. The judge, the leaders that time their replicas and the metadata are the broker's own. The machines
+//! are models, and even a healthy one stalls now and then. The oracle knows which machine was made sick, and when.
+
+mod cluster;
+mod machine;
+
+use std::ops::Range;
+
+use klamm::engine::health::Cause;
+use klamm_harness::env_number;
+
+use crate::NODES;
+use cluster::{Cluster, Load};
+use machine::Sickness;
+
+const SECOND: i64 = 1_000;
+const MINUTE: i64 = 60 * SECOND;
+/// A commit on healthy machines takes no longer, unless one of them stalls.
+const HEALTHY_COMMIT_MS: i64 = 30;
+
+fn seeds() -> Range<u64> {
+    let first = env_number("KLAMM_SEED", 1);
+    first..first + env_number("KLAMM_SEEDS", 12)
+}
+
+/// A cluster that has run for a while under a light load.
+fn warm_cluster(seed: u64) -> Cluster {
+    let mut cluster = Cluster::new(seed);
+    cluster.run(10 * SECOND);
+    cluster
+}
+
+fn random_sickness(cluster: &mut Cluster) -> (usize, Sickness, Cause) {
+    let (node, delay_ms) = (cluster.random.below(NODES), cluster.random.below(600));
+    let delay_ms = 200 + delay_ms as i64;
+    match cluster.random.below(5) {
+        0 => (node, Sickness::SlowSyncs(delay_ms), Cause::Disk),
+        1 => (node, Sickness::SlowSyncs(3 * SECOND), Cause::Disk),
+        2 => (node, Sickness::SlowSyncs(60 * MINUTE), Cause::Disk),
+        3 => (node, Sickness::SlowLinks(delay_ms), Cause::Network),
+        _ => (node, Sickness::Starved(delay_ms), Cause::Cpu),
+    }
+}
+
+#[test]
+fn a_sick_node_is_left_out_within_seconds_and_returns_when_it_is_well() {
+    for seed in seeds() {
+        let mut cluster = warm_cluster(seed);
+        for _ in 0..3 {
+            let (node, sickness, cause) = random_sickness(&mut cluster);
+            let case = format!("seed {seed}, node {node}, {sickness:?}");
+            cluster.machines[node].sickness = Some(sickness);
+            cluster.run(4 * SECOND);
+            assert_eq!(cluster.slow_nodes(), [(node, cause)], "{case}");
+            assert!(cluster.run(30 * SECOND) <= HEALTHY_COMMIT_MS, "{case}");
+            assert_eq!(cluster.duties_of(node), (0, 0), "{case}");
+
+            cluster.machines[node].sickness = None;
+            cluster.run(MINUTE);
+            assert_eq!(cluster.duties_of(node), (2, 6), "{case}");
+        }
+        assert_eq!(cluster.convictions, 3, "seed {seed}");
+    }
+}
+
+#[test]
+fn a_sickness_that_comes_and_goes_moves_the_partitions_ever_more_rarely() {
+    for seed in seeds().take(3) {
+        let mut cluster = warm_cluster(seed);
+        let (node, sickness, _) = random_sickness(&mut cluster);
+        for _ in 0..15 {
+            cluster.machines[node].sickness = Some(sickness);
+            cluster.run(5 * SECOND);
+            cluster.machines[node].sickness = None;
+            cluster.run(30 * SECOND);
+        }
+        // It returns after 10 and 20 s, but isn't well for 40 s.
+        assert_eq!(cluster.convictions, 3, "seed {seed}, {sickness:?}");
+    }
+}
+
+#[test]
+fn nobody_is_slow_when_all_are() {
+    for seed in seeds() {
+        let mut cluster = warm_cluster(seed);
+        let (_, sickness, _) = random_sickness(&mut cluster);
+        for sickness in [Some(sickness), None] {
+            (cluster.machines.iter_mut()).for_each(|machine| machine.sickness = sickness);
+            cluster.run(30 * SECOND);
+        }
+        assert_eq!(cluster.convictions, 0, "seed {seed}, {sickness:?}");
+    }
+}
+
+#[test]
+fn of_two_sick_nodes_in_three_at_most_one_is_left_out() {
+    for seed in seeds() {
+        let mut cluster = warm_cluster(seed);
+        // If the second is about as slow as the first, nothing is gained without either.
+        for expected in [1..=1, 0..=1] {
+            let (node, sickness, _) = random_sickness(&mut cluster);
+            cluster.machines[node].sickness = Some(sickness);
+            cluster.run(20 * SECOND);
+            let slow = cluster.slow_nodes();
+            let is_sick = |(node, _): &(usize, Cause)| cluster.machines[*node].sickness.is_some();
+            assert!(
+                expected.contains(&slow.len()) && slow.iter().all(is_sick),
+                "seed {seed}"
+            );
+        }
+    }
+}
+
+#[test]
+fn nobody_is_slow_when_a_backlog_queues_at_the_weakest_disk() {
+    for seed in seeds() {
+        let mut cluster = warm_cluster(seed);
+        for load in [Load::Full, Load::Light, Load::Full] {
+            cluster.load = load;
+            cluster.run(MINUTE);
+        }
+        assert_eq!(cluster.convictions, 0, "seed {seed}");
+    }
+}
+
+#[test]
+fn a_hanging_disk_is_found_under_full_load() {
+    for seed in seeds() {
+        let mut cluster = warm_cluster(seed);
+        cluster.load = Load::Full;
+        cluster.run(20 * SECOND);
+        let node = cluster.random.below(NODES);
+        cluster.machines[node].sickness = Some(Sickness::SlowSyncs(60 * MINUTE));
+        cluster.run(5 * SECOND);
+        assert_eq!(cluster.slow_nodes(), [(node, Cause::Disk)], "seed {seed}");
+    }
+}
