@@ -252,10 +252,10 @@ fn text(shown: &Shown) -> Text {
         text.push(format!("`--output json` lists {} more.", more.len()));
     }
     if shown.findings.iter().any(|it| it.kind == LEADERLESS) {
-        text.push(
-            "`klamm topic elect TOPIC --unclean --dry-run` shows what each choice of a leader drops."
-                .to_owned(),
-        );
+        let command = "klamm topic elect TOPIC --unclean --dry-run";
+        text.push(format!(
+            "`{command}` shows what the election of each replica would drop."
+        ));
     }
     text.push_paragraph(format!(
         "{}{}, {}: {} without a leader, {} under-replicated",
