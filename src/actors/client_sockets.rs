@@ -56,6 +56,11 @@ impl ClientSockets {
         true
     }
 
+    /// Whether new clients are admitted.
+    pub fn is_open(&self) -> bool {
+        lock(&self.open).is_some()
+    }
+
     /// With `false`, shuts down all sockets, and admits no more until it is called with `true`.
     pub(crate) fn set_open(&self, is_open: bool) {
         let mut open = lock(&self.open);

@@ -11,9 +11,10 @@ use async_raft::raft::{
 };
 use async_raft::{NodeId, RaftNetwork};
 use futures_util::future::join_all;
-use tokio::time::{Duration, Instant, sleep, timeout};
+use tokio::time::{Duration, sleep, timeout};
 
 use super::RaftRpc;
+use super::appends::Appends;
 use super::codec::{LogBatch, decode, encode};
 use super::directory::Directory;
 use super::followers::Followers;
@@ -128,6 +129,7 @@ pub(super) struct Network {
     pub client: Arc<PeerClient>,
     pub storage: Arc<Storage>,
     pub followers: Arc<Followers>,
+    pub appends: Appends,
     pub heartbeat: Duration,
     /// async-raft itself sets no limit for votes.
     pub vote_timeout: Duration,
@@ -161,18 +163,9 @@ impl Network {
             Checked::Over(answer) => return Ok(answer),
         };
         let (term, sent) = (request.term, Sent::new(&request, remainder));
-        let (begin, end) = (Instant::now(), self.storage.log().last().index);
-        let message = Request::Append {
-            request,
-            trim_to: 0,
-            log_start: ours.log_start.index,
-        };
-        let Reply::Appended(answer) = self.client.call(target, message).await? else {
-            return Err(anyhow!("voter {target} sent an unexpected response"));
-        };
-        if answer.term == term {
-            self.followers.record_contact(term, target, begin);
-        }
+        let end = self.storage.log().last().index;
+        let log_start = ours.log_start.index;
+        let (answer, begin) = self.appends.send(target, request, log_start).await?;
         // The log's current start matters, since async-raft is about to read an entry and the log
         // may have been truncated during the call. Everything runs on one thread, so it can't
         // change in between.

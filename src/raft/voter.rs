@@ -14,6 +14,7 @@ use async_raft::{Config, NodeId, RaftStorage, SnapshotPolicy};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
+use super::appends::Appends;
 use super::catch_up::fetch_missing_state;
 use super::commit_notifier::CommitNotifier;
 use super::feed::{Feed, Source};
@@ -90,8 +91,9 @@ impl<'a> Voter<'a> {
             client: client.clone(),
             storage: client.storage.clone(),
             followers: node.view.followers.clone(),
+            appends: Appends::new(client.clone(), node.view.followers.clone()),
             heartbeat: settings.heartbeat,
-            vote_timeout: settings.election_timeout_min,
+            vote_timeout: settings.election_timeout_max,
             votes: Default::default(),
         };
         Voter {

@@ -66,7 +66,9 @@ fn a_broker_serves_under_a_filter_that_kills_for_optional_calls() {
 
 #[test]
 fn a_broker_serves_under_a_filter_that_refuses_optional_calls() {
-    serves_without_optional_calls(SeccompAction::Errno(libc::EPERM as u32));
+    for errno in [libc::EPERM, libc::EACCES] {
+        serves_without_optional_calls(SeccompAction::Errno(errno as u32));
+    }
 }
 
 #[test]

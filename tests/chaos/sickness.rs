@@ -68,13 +68,13 @@ impl Sickness {
         self.last_for_half(testbed, node).await;
         victim.inspect(|victim| testbed.cluster.node(*victim).kill());
         self.last_for_half(testbed, node).await;
-        testbed.cluster.restart(victim.as_slice());
         match self.symptom {
             Symptom::SlowDisk(_) => slow_disk(testbed, node, Duration::ZERO).await,
             Symptom::SlowLinks(_) => testbed.network.heal(),
             Symptom::Starved(_) => {}
             Symptom::FewDescriptors(_) => testbed.cluster.node(node).unlimit_open_files(),
         }
+        testbed.cluster.restart(victim.as_slice());
     }
 
     async fn last_for_half(&self, testbed: &mut Testbed, node: BrokerId) {

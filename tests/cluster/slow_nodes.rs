@@ -120,7 +120,6 @@ async fn a_controller_with_slow_links_hands_over_and_its_followers_are_not_blame
     let scene = Scene::start().await;
     let controller = scene.cluster.controller(&scene.client).await;
     let writers = scene.begin_writing(controller).await;
-    // Its heartbeats still arrive, but Raft doesn't wait for their answers.
     scene.network.delay(controller, Duration::from_millis(150));
     scene.await_verdict(controller, "network");
     writers.await_more(RECORDS).await;
@@ -171,5 +170,19 @@ async fn when_all_disks_are_slow_no_node_is_left_out_and_the_controller_stays() 
     for node in scene.cluster.nodes() {
         assert!(!node.log().contains("is slow"));
     }
+    scene.finish(writers).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn when_all_links_are_slower_than_a_heartbeat_the_metadata_can_still_change() {
+    let scene = Scene::start().await;
+    let writers = scene.begin_writing(NODES[0]).await;
+    for node in NODES {
+        scene.network.delay(node, Duration::from_millis(100));
+    }
+    writers.await_more(20).await;
+    succeeds(&scene.cluster, &["topic", "create", "later"]);
+    assert!((scene.cluster.nodes().iter()).all(|node| !node.log().contains("is slow")));
+    scene.network.heal();
     scene.finish(writers).await;
 }

@@ -1,6 +1,7 @@
 //! [`WaitTally`]: how long the records of this node's leaders have waited for each replica.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 
 use klamm_engine::health::{Threshold, Waits};
@@ -11,6 +12,7 @@ use klamm_model::{BrokerId, lock};
 pub struct WaitTally {
     threshold: Threshold,
     sums: Arc<Mutex<BTreeMap<BrokerId, Waits>>>,
+    is_verdict_near: Arc<AtomicBool>,
 }
 
 impl Default for WaitTally {
@@ -25,6 +27,7 @@ impl WaitTally {
         WaitTally {
             threshold,
             sums: Arc::default(),
+            is_verdict_near: Arc::default(),
         }
     }
 
@@ -40,6 +43,15 @@ impl WaitTally {
         for (replica, wait) in waits {
             *sums.entry(replica).or_default() += wait;
         }
+    }
+
+    /// Whether this node may be declared slow at any moment. With a slow disk, it learns that late.
+    pub(crate) fn is_verdict_near(&self) -> bool {
+        self.is_verdict_near.load(Relaxed)
+    }
+
+    pub(super) fn set_verdict_near(&self, is_near: bool) {
+        self.is_verdict_near.store(is_near, Relaxed);
     }
 
     pub(super) fn take(&self) -> BTreeMap<BrokerId, Waits> {

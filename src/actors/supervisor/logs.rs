@@ -90,9 +90,9 @@ pub(super) fn open_log(
     )))
 }
 
-/// Waits a little until the log may take a file descriptor. Other replicas may be falling asleep.
+/// Waits up to two seconds until the log may take a file descriptor. Other replicas may be falling asleep.
 pub(super) async fn await_descriptor() -> Result<(), OpenError> {
-    const ATTEMPTS: u32 = 20;
+    const ATTEMPTS: u32 = 200;
     const PAUSE: Duration = Duration::from_millis(10);
     for _ in 0..ATTEMPTS {
         if Holder::Log.has_room() {

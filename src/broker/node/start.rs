@@ -123,6 +123,7 @@ impl Node {
             security: context.security.clone(),
             images: member.raft.image(),
             has_quorum: watch_quorum(&member.raft, &member.config, &member.services),
+            clients: member.clients.clone(),
         });
         member
             .handle

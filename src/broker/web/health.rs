@@ -46,6 +46,7 @@ fn obstacle(node: &NodeState) -> Option<String> {
     Some(match phase {
         Phase::Starting => "the broker is starting: recovering its logs".into(),
         Phase::Stopping => "the broker is stopping".into(),
+        _ if !broker.clients.is_open() => "this broker is slow, and refuses clients".into(),
         _ if !image.is_active(broker.id) => "the active controller has fenced this broker".into(),
         _ if !*broker.has_quorum.borrow() => {
             "this node can't reach a majority of the voters".into()

@@ -5,6 +5,7 @@ use std::sync::{Arc, OnceLock};
 
 use tokio::sync::watch;
 
+use klamm_actors::client_sockets::ClientSockets;
 use klamm_engine::metadata::MetadataImage;
 use klamm_model::BrokerId;
 use klamm_security::Security;
@@ -19,6 +20,8 @@ pub struct JoinedBroker {
     pub images: watch::Receiver<Arc<MetadataImage>>,
     /// Becomes false when the broker has known no active controller for longer than an election takes.
     pub has_quorum: watch::Receiver<bool>,
+    /// Closed by a slow broker, even before it has stored the metadata that say so.
+    pub clients: Arc<ClientSockets>,
 }
 
 /// Shared by all connections.

@@ -94,9 +94,10 @@ impl Conduct {
             true => !was_slow || self.blocked_ticks >= BLOCKED_TICKS,
             false => self.slow_in_version > Some(image.version()),
         };
-        let mut peers = reports.iter().filter(|(node, _)| **node != self.node);
+        let peers = reports.iter().filter(|(node, _)| **node != self.node);
+        let longest_probe_ms = peers.map(|(_, report)| report.probe_ms.unwrap_or(0)).max();
         let hangs_alone = self.presence == Presence::Withdrawn
-            || !peers.any(|(_, report)| report.probe_ms >= Some(HANGING_PEER_MS));
+            || longest_probe_ms.is_some_and(|probe_ms| probe_ms < HANGING_PEER_MS);
         self.presence = if self.hanging_ticks >= HANGING_TICKS && hangs_alone {
             Presence::Withdrawn
         } else if keeps_clients_waiting {

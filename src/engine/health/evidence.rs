@@ -35,7 +35,13 @@ impl Evidence<'_> {
                 all += *waits;
             }
         }
-        (all.total > 0).then_some(is_accused && late(&all) > all.shared)
+        // The peers may have stored the timed records just before their own disks hung.
+        let mut probes_ms = self
+            .witnesses_of(suspect)
+            .filter_map(|report| report.probe_ms);
+        let is_not_alone =
+            !self.has_slow_disk(suspect) && probes_ms.any(|ms| self.threshold.is_reached_by(ms));
+        (all.total > 0).then_some(is_accused && late(&all) > all.shared && !is_not_alone)
     }
 
     /// Whether a node fails in a way that needs no records to show. A slow probe alone may only mean a busy disk, but it keeps

@@ -115,6 +115,11 @@ impl Judge {
         })
     }
 
+    /// Whether a node may lose its leaderships at any moment.
+    pub fn may_soon_convict(&self, node: BrokerId, image: &MetadataImage) -> bool {
+        !image.is_slow(node) && self.records.get(&node).is_some_and(Record::is_accused)
+    }
+
     /// Why a node is slow, by the metadata or by a verdict that is due.
     pub fn slowness_of(&self, node: BrokerId, image: &MetadataImage, now: Uptime) -> Option<Cause> {
         match self.verdict(image, now) {

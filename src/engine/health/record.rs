@@ -121,6 +121,11 @@ impl Record {
         self.suspicion() >= Suspicion::RAISED
     }
 
+    /// Whether only another second of this would convict it.
+    pub fn is_accused(&self) -> bool {
+        self.suspicion() > Suspicion::EXCUSED
+    }
+
     pub fn is_convicted(&self) -> bool {
         self.suspicion() >= Suspicion::PROVEN
     }

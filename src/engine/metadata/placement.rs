@@ -8,7 +8,7 @@
 //! As in Kafka, all registered brokers are candidates, including those that are fenced or shutting down. So a topic can
 //! be created while a node is down; the node fills its replicas when it is back. But a partition needs a leader
 //! immediately, so its first replica is on an active broker. Among equal racks, active brokers are preferred.
-//! Cordoned brokers are never chosen (KIP-1066).
+//! A slow broker counts as active only if there is no other. Cordoned brokers are never chosen (KIP-1066).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -55,10 +55,13 @@ impl<'a> Placement<'a> {
         };
         let loads = candidates.iter().map(|b| (b.id, load_of(b.id)));
         let ids = candidates.iter().map(|b| b.id);
+        let has_fit_broker = ids.clone().any(|id| image.is_fit(id));
+        let is_suitable =
+            |id: &BrokerId| image.is_fit(*id) || (!has_fit_broker && image.is_active(*id));
         let mut placement = Placement {
             racks: racks.collect_map(),
             loads: loads.collect_map(),
-            active: ids.filter(|id| image.is_active(*id)).collect(),
+            active: ids.filter(is_suitable).collect(),
             cordoned: cordoned.iter().map(|b| b.id).collect(),
         };
         for partition in topic.iter().flat_map(|t| &t.partitions) {

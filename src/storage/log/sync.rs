@@ -1,10 +1,12 @@
 //! Group commit: one sync covers all appends since the last one, and runs on another thread while
 //! appends continue.
 
+use std::borrow::Cow;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use super::segment::{LOG_SUFFIX, segment_path};
 use super::{Log, LogError};
 use crate::checkpoint::CheckpointJob;
 use crate::fs::{File, FileSystem};
@@ -52,7 +54,7 @@ pub(super) struct Unsynced {
     new_log: bool,
 }
 
-/// A data file or index of a sealed segment.
+/// A data file or index of a sealed segment. The data file comes first.
 #[derive(Debug)]
 struct UnsyncedFile {
     segment: Offset,
@@ -231,13 +233,23 @@ impl Log {
         })
     }
 
-    /// Fails the log if somebody has removed or replaced its active segment. A sync then saves nothing that the next run
+    /// Fails the log if somebody has removed or replaced a segment that it syncs. A sync then saves nothing that the next run
     /// would find, so this comes before every acknowledgement of one.
     pub fn check_in_place(&mut self) -> Result<(), LogError> {
-        if self.has_failed() || !self.active.file.is_displaced(&self.active.path) {
+        let sealed = self
+            .unsynced
+            .files
+            .chunk_by(|first, second| first.made == second.made)
+            .map(|files| {
+                let path = segment_path(&self.dir, files[0].segment, LOG_SUFFIX);
+                (&files[0].file, Cow::Owned(path))
+            });
+        let mut segments = sealed.chain([(&self.active.file, Cow::Borrowed(&self.active.path))]);
+        let displaced = segments.find(|(file, path)| file.is_displaced(path));
+        let Some((_, path)) = displaced.filter(|_| !self.has_failed()) else {
             return Ok(());
-        }
-        let path = self.active.path.display();
+        };
+        let path = path.display();
         self.failure = Some(format!("{path} was removed or replaced while it was open"));
         self.check_not_failed()
     }

@@ -7,7 +7,7 @@
 //! | Numbers | Used by |
 //! |---|---|
 //! | the highest sixteenth, from 24 to 512 | short jobs, and links to other nodes |
-//! | the eighth below | also logs and HTTP connections |
+//! | the eighth below | also logs, and the lowest few HTTP connections |
 //! | the rest | also clients' connections |
 
 use std::io;
@@ -36,7 +36,8 @@ impl Holder {
         let limit = limit();
         let reserve = (limit / 16).clamp(24, 512);
         let withheld = match self {
-            Holder::Log | Holder::Http => reserve,
+            Holder::Log => reserve,
+            Holder::Http => reserve + limit / 10,
             Holder::Client => reserve + limit / 8,
         };
         u64::from(descriptor.as_fd().as_raw_fd().unsigned_abs()) < limit.saturating_sub(withheld)

@@ -8,7 +8,7 @@ use klamm_client::{Admin, PartitionMetadata, Reassigning, TopicMetadata};
 use klamm_model::{BrokerId, join};
 
 use crate::error::AdminError;
-use crate::patience::patiently;
+use crate::patience::{await_controller, patiently};
 use crate::placement::{Brokers, Placement, changed, evacuate};
 use crate::reassignment::{POLL_INTERVAL, Running, current, running};
 
@@ -108,6 +108,7 @@ pub async fn wait(
         } else if stalled_since.get_or_insert_with(Instant::now).elapsed() > STALL_TIMEOUT {
             return Err(AdminError::DrainStalled(broker, remaining));
         }
+        await_controller(admin).await?;
         tokio::time::sleep(POLL_INTERVAL).await;
     }
 }

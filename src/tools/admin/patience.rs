@@ -3,7 +3,7 @@
 use std::future::Future;
 use std::time::{Duration, Instant};
 
-use klamm_client::ClientError;
+use klamm_client::{Admin, ClientError};
 use klamm_model::ErrorCode;
 
 use crate::AdminError;
@@ -62,5 +62,14 @@ pub async fn change_patiently<F: Future<Output = Result<(), ClientError>>>(
     match patiently(attempt).await {
         Err(error) if attempts > 1 && error.code() == Some(done) => Ok(()),
         outcome => outcome,
+    }
+}
+
+/// Fails if there is no controller for 30 seconds. Brokers then still answer, but with metadata that never change.
+pub(crate) async fn await_controller(admin: &Admin) -> Result<(), ClientError> {
+    match patiently(|| admin.describe_quorum()).await {
+        Err(error) if error.is_interruption() => Err(error),
+        // The caller may lack the right to ask.
+        _ => Ok(()),
     }
 }

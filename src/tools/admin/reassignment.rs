@@ -10,7 +10,7 @@ use klamm_client::{Admin, ClientError, PartitionOutcome, PartitionTarget, Reassi
 use klamm_model::{BrokerId, Collect};
 
 use crate::AdminError;
-use crate::patience::{Interruption, patiently};
+use crate::patience::{Interruption, await_controller, patiently};
 use crate::placement::{Brokers, Placement, balance, changed};
 pub use json::{from_json, to_json};
 pub use throttle::{Throttles, remove_throttles, set_throttle};
@@ -140,6 +140,7 @@ pub async fn wait(
             report(left);
             reported = left;
         }
+        await_controller(admin).await?;
         tokio::time::sleep(POLL_INTERVAL).await;
     }
 }

@@ -107,6 +107,18 @@ impl Args {
             true => text.lines().try_for_each(print)?,
             false => text.lines().for_each(inform),
         }
+        let is_possible = found
+            .choices
+            .iter()
+            .any(|choice| choice.broker_id == winner);
+        if self.dry_run && !is_possible {
+            let which = self
+                .replica
+                .map_or("no broker has a".into(), |id| format!("broker {id} has no"));
+            return Err(CliError::failed(format!(
+                "{which} running replica of {topic}-{number} whose log can be read"
+            )));
+        }
         Ok(())
     }
 

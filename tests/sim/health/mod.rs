@@ -85,7 +85,10 @@ fn nobody_is_slow_when_all_are() {
         let mut cluster = warm_cluster(seed);
         let (_, sickness, _) = random_sickness(&mut cluster);
         for sickness in [Some(sickness), None] {
-            (cluster.machines.iter_mut()).for_each(|machine| machine.sickness = sickness);
+            for node in 0..NODES {
+                cluster.machines[node].sickness = sickness;
+                cluster.run(100);
+            }
             cluster.run(30 * SECOND);
         }
         assert_eq!(cluster.convictions, 0, "seed {seed}, {sickness:?}");

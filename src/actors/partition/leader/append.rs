@@ -69,7 +69,7 @@ impl PartitionLeader {
                 Ok(()) => {
                     batches.push(item.batch);
                     offsets.push(item.expected_offset);
-                    tickets.push((item.acks, item.deadline, item.ticket));
+                    tickets.push((self.acks_for(item.acks), item.deadline, item.ticket));
                 }
                 Err(refusal) => {
                     failed += u64::from(is_failure(refusal.code));
@@ -127,6 +127,16 @@ impl PartitionLeader {
         self.release(released);
         AppendTicket::answer_all(answers);
         self.commit_appended(context);
+    }
+
+    /// A leader that is about to be deposed as slow doesn't acknowledge records that its successor may never get.
+    fn acks_for(&self, asked: Acks) -> Acks {
+        let may_be_deposed = self.pushing.replicator.tally.is_verdict_near()
+            && self.replica.membership().in_sync.len() > 1;
+        match asked {
+            Acks::Leader if may_be_deposed && self.replica.admit(Acks::All).is_ok() => Acks::All,
+            asked => asked,
+        }
     }
 
     /// Starts to sync and to replicate what was appended.

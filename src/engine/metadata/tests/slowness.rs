@@ -3,6 +3,7 @@
 use super::*;
 use crate::health::Cause;
 use crate::metadata::fence_broker::fence_broker;
+use crate::metadata::placement::Placement;
 use crate::metadata::slowness::set_slowness;
 
 const SLOW: BrokerId = BrokerId(1);
@@ -58,4 +59,12 @@ fn a_slow_broker_leads_when_the_other_in_sync_replica_has_failed() {
     let commands = fence_broker(&image, other, epoch, &BrokerDefaults::default()).unwrap();
     commands.iter().for_each(|command| image.replay(command));
     assert_eq!(leader_and_isr(&image), (1, vec![1]));
+}
+
+#[test]
+fn new_partitions_avoid_a_slow_broker() {
+    let mut image = cluster(3);
+    declare_slow(&mut image);
+    let placed = Placement::new(&image, None).place(6, 2).unwrap();
+    assert!(!placed.concat().contains(&SLOW), "{placed:?}");
 }

@@ -87,3 +87,16 @@ fn the_lease_on_the_directory_ends_with_the_last_job_and_not_with_the_log() {
     removed.run().unwrap();
     assert!(!is_lent());
 }
+
+#[test]
+fn a_segment_that_was_replaced_before_it_was_sealed_fails_the_log() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut log = open_real(dir.path());
+    append(&mut log, &[batch(1, 10)]);
+    log.check_in_place().unwrap();
+    let copy = dir.path().join("copy");
+    std::fs::copy(&log.active.path, &copy).unwrap();
+    std::fs::rename(&copy, &log.active.path).unwrap();
+    log.roll(NOW).unwrap();
+    assert!(matches!(log.check_in_place(), Err(LogError::Failed(_))));
+}

@@ -48,12 +48,15 @@ pub fn is_forbidden(number: libc::c_long) -> bool {
     const INVALID: libc::c_long = -1;
     // SAFETY: the child only makes system calls, and neither allocates nor locks. With these arguments the call has no effect.
     let child = unsafe {
+        // If the signal is ignored, the kernel discards the child's status.
+        libc::signal(libc::SIGCHLD, libc::SIG_DFL);
         let child = libc::fork();
         if child == 0 {
             // No core dump if it is killed.
             _ = set_dumpable_behavior(DumpableBehavior::NotDumpable);
             libc::syscall(number, INVALID, INVALID, INVALID, INVALID, INVALID, INVALID);
-            libc::_exit(matches!(last_error(), Errno::PERM | Errno::NOSYS).into());
+            let was_carried_out = matches!(last_error(), Errno::BADF | Errno::FAULT | Errno::INVAL);
+            libc::_exit((!was_carried_out).into());
         }
         child
     };

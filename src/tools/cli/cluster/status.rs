@@ -236,11 +236,11 @@ fn text(shown: &Shown) -> Text {
     text.push_paragraph(brokers.text());
     text.push(Text::from_iter(shown.brokers.iter().filter_map(warning)));
     let slowness = |broker: &ShownBroker| {
-        Some(format!(
-            "Broker {} is slow: {}.",
-            broker.id,
-            broker.slow.as_ref()?
-        ))
+        let (id, cause) = (broker.id, broker.slow.as_ref()?);
+        Some(match broker.fenced {
+            true => format!("Broker {id} was slow before it was fenced: {cause}."),
+            false => format!("Broker {id} is slow: {cause}."),
+        })
     };
     text.push_paragraph(Text::from_iter(shown.brokers.iter().filter_map(slowness)));
     text.push_paragraph(shown.quorum.as_ref().map(quorum::text).unwrap_or_default());

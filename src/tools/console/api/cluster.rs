@@ -326,7 +326,7 @@ fn problems(
         add(false, text, remedy, topics);
     }
     for node in nodes {
-        if let Some(cause) = &node.slowness {
+        if let (Some(cause), "slow") = (&node.slowness, node.state) {
             let remedy = "The other nodes have taken over its partitions, and it returns when it is quick again. Check its machine.";
             add(
                 false,
