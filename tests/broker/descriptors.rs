@@ -89,12 +89,17 @@ fn a_flood_of_connections_leaves_descriptors_for_the_logs() {
 
 #[test]
 fn the_scrubber_does_not_take_a_lack_of_descriptors_for_damage() {
+    const SCRUBBING: &str = "partition orders-0: scrubbing";
     let broker = Setup::new().with("log.scrub_interval_ms", 10).start();
     let mut wire = broker.connect();
     wire.create_topic("orders", 1, &[]);
     wire.append("orders", &["a"]);
-    broker.limit_open_files(0);
-    let complaint = broker.wait_for_log("partition orders-0: scrubbing");
+    // The limit leaves the scrubber the files that it has open at that moment.
+    eventually("the scrubber lacks a descriptor", || {
+        broker.limit_open_files(0);
+        broker.log().contains(SCRUBBING)
+    });
+    let complaint = broker.wait_for_log(SCRUBBING);
     assert!(!complaint.contains("damage"), "{complaint}");
     wire.append("orders", &["b"]);
 }

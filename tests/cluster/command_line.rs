@@ -5,6 +5,7 @@ use std::fs;
 use klamm::client::{ProducerConfig, ProducerRecord};
 use klamm::model::BrokerId;
 use klamm_harness::binary::klamm;
+use klamm_harness::network::others;
 use klamm_harness::process::Process;
 use klamm_harness::{Cluster, NODES, eventually};
 
@@ -145,11 +146,10 @@ async fn a_removal_continues_while_one_controller_after_the_other_is_killed() {
     removal.wait_for_log("still has 1 partition");
     for _ in 0..3 {
         let controller = cluster.controller(&client).await;
+        let witness = cluster.client_of(others(controller)[0]).await;
         // The command's next request is lost with the controller.
         cluster.node(controller).pause();
-        cluster
-            .await_fenced(&cluster.client_of(spare).await, controller)
-            .await;
+        cluster.await_fenced(&witness, controller).await;
         cluster.node(controller).kill_and_restart();
         cluster.await_all_active(&client).await;
     }
