@@ -113,7 +113,7 @@ impl Verifier {
                 .iter()
                 .flat_map(|backup| backup.image.partition_ids()),
         );
-        let checks = stream::iter(&all).map(|id| self.partition(&backups, *id));
+        let checks = stream::iter(&all).map(|id| self.partition(&backups, *id, at));
         problems.extend(checks.buffered(PARTITIONS_AT_ONCE).concat().await);
         Report {
             cluster,
@@ -151,19 +151,37 @@ impl Verifier {
     }
 
     /// Returns its problems. An object that several backups have is read once.
-    async fn partition(&self, backups: &[Backup], id: PartitionId) -> Vec<String> {
+    async fn partition(
+        &self,
+        backups: &[Backup],
+        id: PartitionId,
+        at: Option<Timestamp>,
+    ) -> Vec<String> {
         let (mut intact, mut problems) = (BTreeSet::new(), BTreeSet::new());
         for backup in backups {
             let Some(name) = backup.image.partition(id).and(backup.image.name_of(id)) else {
                 continue;
             };
             let mut errors = self.find_damage(backup, id, &mut intact).await;
-            // A running cluster may just have replaced the manifest.
-            if errors
-                .iter()
-                .any(|error| matches!(error, BucketError::Missing(_)))
-            {
-                errors = self.find_damage(backup, id, &mut intact).await;
+            // A running cluster may just have replaced the manifest, or let the point expire.
+            let is_missing = |error: &BucketError| matches!(error, BucketError::Missing(_));
+            let mut successor = None;
+            while errors.iter().any(is_missing) {
+                let latest = self
+                    .successor_of(successor.as_ref().unwrap_or(backup))
+                    .await;
+                let has_expired = latest.is_some();
+                if has_expired && at.is_some() {
+                    return vec![format!(
+                        "{name}: the restore point has expired while it was read"
+                    )];
+                }
+                successor = latest.or(successor);
+                let current = successor.as_ref().unwrap_or(backup);
+                errors = self.find_damage(current, id, &mut intact).await;
+                if !has_expired && self.successor_of(current).await.is_none() {
+                    break;
+                }
             }
             for error in errors {
                 if let Err(failure) = self.reader.archive.note_damage(&error).await {
@@ -175,6 +193,16 @@ impl Verifier {
             }
         }
         problems.into_iter().collect()
+    }
+
+    /// The latest restore point, if this backup is a point that no longer exists.
+    async fn successor_of(&self, backup: &Backup) -> Option<Backup> {
+        let (archive, (id, _)) = (&self.reader.archive, backup.point.as_ref()?);
+        let points = archive.point_ids(&backup.cluster).await.ok()?;
+        let latest = points
+            .last()
+            .filter(|latest| *latest > id && !points.contains(id))?;
+        archive.point(&backup.cluster, *latest).await.ok()
     }
 
     /// Skips the objects that are known to be intact, and adds to them.
