@@ -64,12 +64,10 @@ fn a_backlog_leaves_the_last_tenth_of_a_small_disk_to_other_topics() {
         brokers.create_tiered("events", ""),
         brokers.create("orders", ""),
     );
-    // Until an upload has succeeded, the node may still be claiming its folder.
-    brokers.create_tiered("witness", "").write_cold(0..1);
     let mut end = 20;
     bucket.while_down(|| {
         tiered.write(0..10, old);
-        brokers.await_problem("events-0");
+        brokers.await_problem("Not a directory");
         tiered.write(10..20, old);
         let space = rustix::fs::statvfs(disk.path()).unwrap();
         let ballast = (space.f_bavail * space.f_frsize) as usize - FREE_BYTES;
