@@ -229,7 +229,7 @@ pub enum Change {
     AlterMetricsSubscriptions(Vec<SubscriptionChanges>),
     /// Raises the metadata version, for a feature that has no command of its own.
     RaiseVersion(u16),
-    /// See [`set_slowness`]. Never sent to another node.
+    /// Marks a broker as slow, or removes the mark. Never sent to another node.
     SetSlowness {
         /// The broker that is slow, or has recovered.
         broker: BrokerId,
