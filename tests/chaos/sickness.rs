@@ -34,7 +34,7 @@ enum Symptom {
     SlowLinks(Duration),
     /// The process is paused for this long, again and again.
     Starved(Duration),
-    /// The process can open only so many more files.
+    /// The number of files that the process can still open.
     FewDescriptors(u64),
 }
 

@@ -55,7 +55,7 @@ pub struct Conduct {
 }
 
 impl Conduct {
-    /// Of a node that serves.
+    /// The node begins as [`Presence::Serving`].
     pub fn new(node: BrokerId) -> Conduct {
         Conduct {
             node,

@@ -10,7 +10,7 @@ const STEP: Duration = Duration::from_millis(50);
 /// Global, since a process has one disk.
 static DELAY_MS: AtomicU64 = AtomicU64::new(0);
 
-/// Delays each sync by this time, including those that are waiting now.
+/// Delays each sync by this time, including the syncs that are waiting now.
 pub fn set_delay_ms(delay_ms: u64) {
     DELAY_MS.store(delay_ms, Relaxed);
 }

@@ -2,7 +2,7 @@
 //! jobs that free descriptors, such as closing a log.
 //!
 //! The kernel always hands out the lowest free number. So the highest numbers stay a reserve if whoever keeps a descriptor
-//! for long takes only a low one. That covers every descriptor, also those that libraries open.
+//! for long takes only a low number. This also counts the descriptors that libraries open.
 //!
 //! | Numbers | Used by |
 //! |---|---|
@@ -55,7 +55,7 @@ pub fn limit() -> u64 {
     getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX)
 }
 
-/// How many descriptors the active segments of logs should take at most: half of those that an idle node leaves.
+/// How many descriptors the active segments of logs should take at most: half of what an idle node leaves.
 pub fn for_active_segments() -> u64 {
     (limit().saturating_sub(OF_IDLE_NODE) / 2).max(LOGS_MIN)
 }

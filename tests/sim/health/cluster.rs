@@ -26,7 +26,7 @@ const MIN_IN_SYNC: usize = 2;
 const THRESHOLD: Threshold = Threshold(100);
 const STEP_MS: i64 = 10;
 const LAG_MAX_MS: i64 = 10_000;
-/// A producer waits when so many of its batches aren't committed.
+/// The most uncommitted batches of a producer.
 const BATCHES_IN_FLIGHT: usize = 32;
 
 #[derive(Clone, Copy)]

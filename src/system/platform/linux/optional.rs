@@ -34,7 +34,7 @@ impl Optional {
         (Optional::Syncfs, libc::SYS_syncfs),
     ];
 
-    /// Tries each call in a child process, and gives up those that kill it or are refused.
+    /// Tries each call in a child process, and gives up the calls that are refused or kill the child.
     pub fn probe_all() {
         for (call, number) in Optional::ALL {
             if raw::is_forbidden(number) {
