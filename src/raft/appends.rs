@@ -94,8 +94,13 @@ async fn call(
         trim_to: 0,
         log_start,
     };
-    let Reply::Appended(answer) = client.call(target, message).await? else {
-        return Err(anyhow!("voter {target} sent an unexpected response"));
+    let answer = match client.call(target, message).await? {
+        Reply::Appended(answer) => answer,
+        Reply::Storing => {
+            followers.record_contact(term, target, sent);
+            return Err(anyhow!("voter {target} is still waiting for its disk"));
+        }
+        _ => return Err(anyhow!("voter {target} sent an unexpected response")),
     };
     if answer.term == term {
         followers.record_contact(term, target, sent);

@@ -2,6 +2,7 @@
 //! check and async-raft's.
 
 use async_raft::NodeId;
+use async_raft::raft::VoteResponse;
 use tokio::sync::{mpsc, watch};
 
 use super::RaftError;
@@ -43,6 +44,12 @@ impl CoreQueue<'_> {
             Request::Append {
                 request, log_start, ..
             } => Ok(Reply::Appended(self.append(request, log_start).await?)),
+            Request::Vote(request) if vote::is_granted(self.client.storage.log(), &request) => {
+                Ok(Reply::Voted(VoteResponse {
+                    term: request.term,
+                    vote_granted: true,
+                }))
+            }
             Request::Vote(request) => {
                 let request = vote::check(self.client.storage.log().last(), request);
                 let answer = self.core.vote(request).await;

@@ -24,8 +24,7 @@ use super::proposer::{Answer, ChangeKind, PROPOSAL_BYTES_MAX, QUEUED_MAX, Queued
 use super::quorum::{Quorum, QuorumView};
 use super::roles::Node;
 use super::rollback::check_sole_voter;
-use super::rpc::broker_id;
-use super::rpc::{node_id, other_seeds, voters};
+use super::rpc::{broker_id, node_id, other_seeds, voters};
 use super::server::{INCOMING_MAX, IncomingRpc};
 use super::storage::{Storage, TREE};
 use super::transport::RaftTransport;

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use async_raft::raft::ClientWriteRequest;
 use async_raft::{NodeId, State};
+use futures_util::stream::{FuturesUnordered, StreamExt};
 use tokio::sync::watch;
 use tokio::time::{Duration, Instant, MissedTickBehavior, interval, sleep, timeout};
 
@@ -20,7 +21,7 @@ use super::patience::Patience;
 use super::rpc::broker_id;
 use super::storage::Storage;
 
-/// After this time the empty entry is written again.
+/// After this time the empty entry is written again. On slow disks the earlier write may still succeed.
 const BARRIER_TIMEOUT: Duration = Duration::from_secs(2);
 /// How often entries are sent again to followers that may lack some.
 const REPAIR_INTERVAL: Duration = Duration::from_millis(300);
@@ -95,11 +96,14 @@ impl LeadershipPublisher<'_> {
 
     /// Commits and applies an empty entry. Returns whether that succeeded.
     async fn barrier(&self) -> bool {
-        let write = write_empty_entry(&self.core);
-        matches!(
-            timeout(BARRIER_TIMEOUT + self.patience.slack(), write).await,
-            Ok(true)
-        )
+        let mut writes = FuturesUnordered::new();
+        loop {
+            writes.push(write_empty_entry(&self.core));
+            let limit = BARRIER_TIMEOUT + self.patience.slack();
+            if let Ok(is_written) = timeout(limit, writes.next()).await {
+                return is_written == Some(true);
+            }
+        }
     }
 }
 

@@ -17,6 +17,7 @@
 //! | `proposer` | writes proposals, several in one log entry |
 //! | `pre_vote` | allows an election only if a majority has no leader |
 //! | `succession` | replaces a leader at once when its process has exited |
+//! | `ballots` | asks for votes until they are answered, however slow a voter's disk is |
 //! | `appends` | lets a follower's answer count although async-raft has stopped waiting for it |
 //! | `patience` | waits longer while all nodes are slow, and lets a slow leader hand over |
 //! | `leadership` | publishes leadership once the leader has committed an entry of its own |
@@ -57,6 +58,7 @@ use klamm_model::BrokerId;
 use klamm_storage::meta::MetaError;
 
 mod appends;
+mod ballots;
 mod catch_up;
 mod codec;
 mod commit_notifier;

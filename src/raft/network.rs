@@ -1,7 +1,7 @@
 //! Requests to other voters.
 
 use std::collections::{HashMap, HashSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use anyhow::{Result, anyhow};
 use async_raft::async_trait::async_trait;
@@ -15,6 +15,7 @@ use tokio::time::{Duration, sleep, timeout};
 
 use super::RaftRpc;
 use super::appends::Appends;
+use super::ballots::{Ballots, Candidacy};
 use super::codec::{LogBatch, decode, encode};
 use super::directory::Directory;
 use super::followers::Followers;
@@ -24,7 +25,6 @@ use super::progress::WriteCounts;
 use super::rpc::{Answered, Envelope, Greeted, Reply, Request, broker_id};
 use super::storage::Storage;
 use super::transport::RaftTransport;
-use klamm_model::lock;
 
 /// Sends requests to other voters, and checks that the answers come from the known copies of their
 /// metadata.
@@ -131,10 +131,7 @@ pub(super) struct Network {
     pub followers: Arc<Followers>,
     pub appends: Appends,
     pub heartbeat: Duration,
-    /// async-raft itself sets no limit for votes.
-    pub vote_timeout: Duration,
-    /// The last request that each voter has granted: its term, and the log's last term and index. It needn't be sent again.
-    pub votes: Mutex<HashMap<NodeId, [u64; 3]>>,
+    pub ballots: Ballots,
 }
 
 impl Network {
@@ -213,24 +210,6 @@ impl RaftNetwork<LogBatch> for Network {
     }
 
     async fn vote(&self, target: NodeId, request: VoteRequest) -> Result<VoteResponse> {
-        let votes = || lock(&self.votes);
-        let term = request.term;
-        let candidacy = [term, request.last_log_term, request.last_log_index];
-        if votes().get(&target) == Some(&candidacy) {
-            return Ok(VoteResponse {
-                term,
-                vote_granted: true,
-            });
-        }
-        let asked = self.client.call(target, Request::Vote(request));
-        match timeout(self.vote_timeout, asked).await?? {
-            Reply::Voted(answer) => {
-                if answer.vote_granted {
-                    votes().insert(target, candidacy);
-                }
-                Ok(answer)
-            }
-            _ => Err(anyhow!("voter {target} sent an unexpected response")),
-        }
+        self.ballots.ask(target, Candidacy::from(&request)).await
     }
 }

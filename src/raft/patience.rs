@@ -1,6 +1,8 @@
-//! Adapts the quorum to slow nodes. It waits longer while most nodes are slow, since another leader wouldn't help. And a leader
-//! that alone is slow hands over: async-raft can't transfer a leadership, so the leader falls silent until another is elected.
+//! Adapts the quorum to slow nodes. It waits longer while most nodes are slow, since another leader wouldn't help. No election
+//! begins while the previous one waits for a voter's disk. And a leader that alone is slow hands over:
+//! async-raft can't transfer a leadership, so the leader falls silent until another is elected.
 
+use std::future::Future;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
@@ -12,9 +14,21 @@ use klamm_model::lock;
 const HANDOVER_TIME: Duration = Duration::from_secs(4);
 /// If the others haven't taken over, it leads for at least this long before the next attempt.
 const HANDOVER_INTERVAL: Duration = Duration::from_secs(30);
+/// After a slow save of a vote, the winner has up to this long to announce itself.
+const ANNOUNCEMENT_TIME_MAX: Duration = Duration::from_millis(300);
+
+/// This voter's latest write of its term and vote.
+#[derive(Clone, Copy, Debug, Default)]
+enum Voting {
+    #[default]
+    NotYet,
+    Saving,
+    AwaitingWinnerUntil(Instant),
+}
 
 #[derive(Debug, Default)]
 pub(super) struct Patience {
+    voting: Mutex<Voting>,
     slack: Mutex<Duration>,
     should_hand_over: AtomicBool,
     /// The term and the beginning of the latest handover.
@@ -29,6 +43,25 @@ impl Patience {
 
     pub fn set_slack(&self, slack: Duration) {
         *lock(&self.slack) = slack;
+    }
+
+    /// Runs the write of a term or a vote.
+    pub async fn while_voting<T>(&self, save: impl Future<Output = T>) -> T {
+        let began = Instant::now();
+        *lock(&self.voting) = Voting::Saving;
+        let saved = save.await;
+        let deadline = Instant::now() + began.elapsed().min(ANNOUNCEMENT_TIME_MAX);
+        *lock(&self.voting) = Voting::AwaitingWinnerUntil(deadline);
+        saved
+    }
+
+    /// Whether an election is waiting for this voter's disk. A new election would only have to wait again.
+    pub fn is_voting(&self) -> bool {
+        match *lock(&self.voting) {
+            Voting::NotYet => false,
+            Voting::Saving => true,
+            Voting::AwaitingWinnerUntil(deadline) => Instant::now() < deadline,
+        }
     }
 
     pub fn set_should_hand_over(&self, should_hand_over: bool) {

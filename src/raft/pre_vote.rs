@@ -110,16 +110,21 @@ impl LeaderContact {
         self.last_contact.send_replace(LastContact::default());
     }
 
-    /// The answer to a voter that wants to start an election. A leader may be silent for `slack` longer than usual.
+    /// Whether a leader has sent its heartbeats. It may be silent for `slack` longer than usual.
+    fn is_recent(&self, slack: Duration) -> bool {
+        let last_message = self.last_contact.borrow().leader;
+        last_message.is_some_and(|at| at.elapsed() < self.heartbeat * HEARTBEATS_MISSED + slack)
+    }
+
+    /// The answer to a voter that wants to start an election.
     pub fn status(&self, leadership: Leadership, slack: Duration) -> Lead {
-        let LastContact { leader, any } = *self.last_contact.borrow();
+        let any = self.last_contact.borrow().any;
         let leads = matches!(leadership, Leadership::Leader { .. });
-        let is_recent = |at: Instant| at.elapsed() < self.heartbeat * HEARTBEATS_MISSED + slack;
         let refuses_for = any.filter(|_| !leads).map_or(Duration::ZERO, |at| {
             (self.election_timeout_min + MARGIN).saturating_sub(at.elapsed())
         });
         Lead {
-            is_led: leads || leader.is_some_and(is_recent),
+            is_led: leads || self.is_recent(slack),
             refuses_for_ms: u64::try_from(refuses_for.as_millis()).unwrap_or(u64::MAX),
         }
     }
@@ -159,6 +164,11 @@ impl PreVote<'_> {
     }
 
     async fn decide(&self) -> PreVoteOutcome {
+        // async-raft's timeout goes on while it writes, and the leader's messages wait.
+        let patience = &self.client.storage.patience;
+        if patience.is_voting() || self.leader_contact.is_recent(Duration::ZERO) {
+            return PreVoteOutcome::Lost;
+        }
         let won = async {
             let reply_timeout = self.leader_contact.heartbeat * HEARTBEATS_MISSED;
             let Ok(refuse_for) = timeout(reply_timeout, self.await_majority()).await else {

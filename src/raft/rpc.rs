@@ -126,6 +126,8 @@ pub(super) enum Reply {
     Differs,
     /// The voter doesn't lead, or can't answer at the moment.
     NotNow,
+    /// The follower is still busy with a slow write. The leader has to send its message again.
+    Storing,
     /// The sender's copy of the metadata isn't the known one.
     #[serde(rename = "Stranger")]
     UnknownCopy,
@@ -165,7 +167,7 @@ pub(super) struct LogSummary {
 /// Tells a voter whether it may start an election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Lead {
-    /// The voter leads, or has recently received a leader's message.
+    /// The voter leads, has recently received a leader's message, or can't take part in a new election yet.
     pub is_led: bool,
     /// How long the voter will still reject all candidates after a leader's message.
     pub refuses_for_ms: u64,

@@ -86,8 +86,10 @@ impl Server<'_> {
             // never win an election again, since it counts no votes until another node answers.
             Ok(_) if self.is_alone => Ok(Reply::NotNow),
             Ok(Envelope { message, .. }) => {
-                self.record_leader(&message);
                 let answer = request.answer;
+                if self.record_leader(&message) && self.client.storage.writes_slowly() {
+                    return respond(self.client, answer, Ok(Reply::Storing));
+                }
                 if let Err(TrySendError::Full(full)) =
                     core_requests.try_send(CoreRequest { message, answer })
                 {
@@ -100,12 +102,15 @@ impl Server<'_> {
         respond(self.client, request.answer, reply);
     }
 
-    /// Records that there is a leader before async-raft sees the message, since it may be busy.
-    fn record_leader(&self, message: &Request) {
+    /// Records that there is a leader before async-raft sees the message, since it may be busy. Returns whether the message
+    /// is a leader's.
+    fn record_leader(&self, message: &Request) -> bool {
         let term = self.client.storage.log().hard_state().current_term;
-        if matches!(message, Request::Append { request, .. } if request.term >= term) {
+        let is_leaders = matches!(message, Request::Append { request, .. } if request.term >= term);
+        if is_leaders {
             self.leader_contact.leader();
         }
+        is_leaders
     }
 }
 
@@ -241,7 +246,7 @@ pub(super) fn answer_greeting(
         has_entries: log.last().index > 0,
         term: log.hard_state().current_term,
         lead: Some(Lead {
-            is_led: lead.is_led || log.progress().abstains(),
+            is_led: lead.is_led || log.progress().abstains() || client.storage.patience.is_voting(),
             ..lead
         }),
         log: Some(LogSummary {

@@ -11,6 +11,7 @@
 //! ([`Storage::fault`]): its memory may differ from its disk.
 
 use std::collections::HashSet;
+use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
@@ -49,6 +50,8 @@ pub(super) const TREE: &str = "raft";
 
 /// If a write takes longer, the disk counts as hanging.
 pub(super) const DISK_TIMEOUT: Duration = Duration::from_secs(3);
+/// During such a write a follower tells its leader that it still follows.
+const SLOW_WRITE: Range<Duration> = Duration::from_millis(300)..Duration::from_secs(10);
 
 /// How often a write checks again for room on the disk.
 const ROOM_RETRY_DELAY: Duration = Duration::from_millis(500);
@@ -328,6 +331,13 @@ impl Storage {
     pub fn hangs(&self) -> bool {
         let since = *self.writes_since.borrow();
         since.is_some_and(|since| since.elapsed() > DISK_TIMEOUT + self.patience.slack())
+    }
+
+    /// Whether a write takes long, but is still expected to end.
+    pub fn writes_slowly(&self) -> bool {
+        let since = *self.writes_since.borrow();
+        since.is_some_and(|since| SLOW_WRITE.contains(&since.elapsed()))
+            && !self.lacks_room.load(Ordering::Relaxed)
     }
 
     /// Applies entries from this node's own log up to the index `committed`.

@@ -4,15 +4,18 @@
 //! voter restarts it, and they campaign in the order of their ids. The winner restarts it once more, with a very short
 //! timeout, to repeat that election. This needs neither the disk nor the network, since all votes are known.
 //! If any step fails, the usual timeouts apply.
+//!
+//! A candidate whose votes arrive after async-raft's timeout repeats its election in the same way.
 
 use std::future::{pending, ready};
 
 use async_raft::raft::VoteRequest;
-use async_raft::{NodeId, RaftNetwork, State};
+use async_raft::{NodeId, State};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use tokio::sync::watch;
 use tokio::time::{Duration, sleep};
 
+use super::ballots::Candidacy;
 use super::handle::Core;
 use super::network::Network;
 use super::pre_vote::PreVote;
@@ -74,9 +77,19 @@ impl Campaign<'_> {
         pending().await
     }
 
+    /// Collects the remaining votes of an election that async-raft has given up. Returns only if they win it.
+    pub async fn resume(&self) -> Victory {
+        match self.network.ballots.undecided() {
+            Some(candidacy) if self.is_elected(candidacy).await => Victory {
+                term: candidacy.term,
+            },
+            _ => pending().await,
+        }
+    }
+
     async fn stand(&self, delay: Duration) -> Option<Victory> {
         let (id, log) = (self.network.client.id, self.network.storage.log());
-        let (others, former_term) = (self.pre_vote.others, log.hard_state().current_term);
+        let former_term = log.hard_state().current_term;
         sleep(delay).await;
         sleep(self.pre_vote.await_majority().await).await;
         while !self.pre_vote.may_stand() {
@@ -90,26 +103,20 @@ impl Campaign<'_> {
         }
 
         let (term, last) = (state.current_term + 1, log.last());
-        let request = || VoteRequest::new(term, id, last.index, last.term);
-        let needed = others.len().div_ceil(2);
-        let votes = others.iter().map(|voter| self.ask(*voter, request));
-        let granted = FuturesUnordered::from_iter(votes).filter(|is_granted| ready(*is_granted));
-        let (own, granted) = tokio::join!(self.core.vote(request()), granted.take(needed).count());
-        (own.ok()?.vote_granted && granted == needed).then_some(Victory { term })
+        let candidacy = Candidacy { term, last };
+        let own_vote = self.core.vote(candidacy.request(id));
+        let (own_vote, is_elected) = tokio::join!(own_vote, self.is_elected(candidacy));
+        (own_vote.ok()?.vote_granted && is_elected).then_some(Victory { term })
     }
 
-    /// Whether the voter grants its vote. It is asked until it answers, or a later term begins.
-    async fn ask(&self, voter: NodeId, request: impl Fn() -> VoteRequest) -> bool {
-        loop {
-            let answer = self.network.vote(voter, request()).await;
-            if self.network.storage.log().hard_state().current_term > request().term {
-                return false;
-            }
-            match answer {
-                Ok(answer) => return answer.vote_granted,
-                Err(_) => sleep(self.network.heartbeat / 10).await,
-            }
-        }
+    /// Whether enough of the others grant their votes.
+    async fn is_elected(&self, candidacy: Candidacy) -> bool {
+        let others = self.pre_vote.others;
+        let needed = others.len().div_ceil(2);
+        let answers = (others.iter()).map(|voter| self.network.ballots.ask(*voter, candidacy));
+        let granted = FuturesUnordered::from_iter(answers)
+            .filter(|answer| ready(answer.as_ref().is_ok_and(|answer| answer.vote_granted)));
+        granted.take(needed).count().await == needed
     }
 }
 

@@ -15,6 +15,7 @@ use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 use super::appends::Appends;
+use super::ballots::Ballots;
 use super::catch_up::fetch_missing_state;
 use super::commit_notifier::CommitNotifier;
 use super::feed::{Feed, Source};
@@ -93,8 +94,7 @@ impl<'a> Voter<'a> {
             followers: node.view.followers.clone(),
             appends: Appends::new(client.clone(), node.view.followers.clone()),
             heartbeat: settings.heartbeat,
-            vote_timeout: settings.election_timeout_max,
-            votes: Default::default(),
+            ballots: Ballots::new(client.clone(), settings.heartbeat),
         };
         Voter {
             id: client.id,
@@ -373,7 +373,7 @@ impl<'a> Voter<'a> {
 /// Does what an unusual start calls for.
 async fn succeed(start: Start, campaign: &Campaign<'_>, settings: &RaftSettings) -> Exit {
     match start {
-        Start::Usual => pending().await,
+        Start::Usual => Exit::Won(campaign.resume().await),
         Start::AfterExitOf(leader) => Exit::Won(campaign.run(campaign.delay_after(leader)).await),
         Start::AfterChange => Exit::Won(campaign.run(Duration::ZERO).await),
         Start::AfterVictory(victory) => {

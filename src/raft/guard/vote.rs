@@ -6,7 +6,13 @@
 
 use async_raft::raft::VoteRequest;
 
-use crate::log::LogPosition;
+use crate::log::{Log, LogPosition};
+
+/// Whether this vote is on disk already. async-raft would deny it for a while after each of its starts.
+pub(crate) fn is_granted(log: &Log, request: &VoteRequest) -> bool {
+    let saved = log.hard_state();
+    saved.current_term == request.term && saved.voted_for == Some(request.candidate_id)
+}
 
 /// Changes the request so that async-raft's comparison gives the result that Raft prescribes.
 pub(crate) fn check(ours: LogPosition, mut request: VoteRequest) -> VoteRequest {

@@ -61,7 +61,8 @@ impl RaftStorage<LogBatch, Applied> for Storage {
                 "the pre-vote failed: there may be a leader"
             ));
         }
-        self.write_hard_state(hard_state.clone()).await
+        let save = self.write_hard_state(hard_state.clone());
+        self.patience.while_voting(save).await
     }
 
     async fn get_log_entries(&self, start: u64, stop: u64) -> anyhow::Result<Vec<Entry<LogBatch>>> {
