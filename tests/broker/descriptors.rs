@@ -1,8 +1,6 @@
 //! A broker that can't open any more files. Requests that need one are refused, all others are served, and everything
 //! works again when files can be opened.
 
-use std::net::TcpStream;
-
 use klamm::model::ErrorCode;
 use klamm_harness::batches::batch;
 use klamm_harness::requests::ACKS_ALL;
@@ -79,12 +77,24 @@ fn a_flood_of_connections_leaves_descriptors_for_the_logs() {
     let broker = Setup::new().start_with_open_files(LOW_LIMIT);
     let mut wire = broker.connect();
     wire.create_topic("before", 1, &[]);
-    let connect = |_| TcpStream::connect(broker.address).unwrap();
-    let _flood = Vec::from_iter((0..LOW_LIMIT).map(connect));
+    let _flood = Vec::from_iter(std::iter::from_fn(|| Wire::connect(broker.address).ok()));
     broker.wait_for_log("too few file descriptors are left");
-    wire.create_topic("meanwhile", 8, &[]);
-    wire.append("meanwhile", &["a"]);
+    // These logs need more descriptors than the clients have left, so they take turns.
+    wire.create_topic("orders", PARTITIONS, &[]);
+    write_to_each(&mut wire, "a");
+    let log = broker.log();
+    assert!(!log.contains("too few of the"), "{log}");
     broker.stop();
+}
+
+#[test]
+fn a_limit_that_leaves_nothing_for_clients_is_refused_at_the_start() {
+    let setup = Setup::new();
+    let refusal = setup
+        .try_start_by(setup.command_with_open_files(64))
+        .err()
+        .unwrap();
+    assert!(refusal.contains("needs at least 128"), "{refusal}");
 }
 
 #[test]

@@ -94,6 +94,11 @@ impl Setup {
 
     /// Starts a broker under `ulimit -n`.
     pub fn start_with_open_files(&self, limit: usize) -> Broker {
+        self.try_start_by(self.command_with_open_files(limit))
+            .unwrap()
+    }
+
+    pub fn command_with_open_files(&self, limit: usize) -> Command {
         let (broker, mut shell) = (self.command(), Command::new("sh"));
         shell.args(["-c", &format!("ulimit -n {limit} && exec \"$@\""), "sh"]);
         shell.arg(broker.get_program()).args(broker.get_args());
@@ -103,7 +108,7 @@ impl Setup {
                 None => shell.env_remove(name),
             };
         }
-        self.try_start_by(shell).unwrap()
+        shell
     }
 
     /// [`Self::try_start`] with a changed [`Self::command`].

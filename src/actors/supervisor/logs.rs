@@ -11,7 +11,6 @@ use crate::partition::PartitionHandle;
 use klamm_engine::metadata::Partition;
 use klamm_engine::supervision::{Cleanup, IfLost, LastUser, OpenError};
 use klamm_model::{Offset, PartitionId, Timestamp, plural};
-use klamm_platform::descriptors::{self, Holder};
 use klamm_storage::data_dir::DataDirError;
 use klamm_storage::lease::Lease;
 use klamm_storage::log::{Expected, Log, LogConfig, LogError, Patch, Shutdown};
@@ -87,22 +86,6 @@ pub(super) fn open_log(
     Err(OpenError::Corrupt(format!(
         "{} ends at offset {end}, but was closed at offset {synced}",
         home.dir.display()
-    )))
-}
-
-/// Waits up to two seconds until the log may take a file descriptor. Other replicas may be falling asleep.
-pub(super) async fn await_descriptor() -> Result<(), OpenError> {
-    const ATTEMPTS: u32 = 200;
-    const PAUSE: Duration = Duration::from_millis(10);
-    for _ in 0..ATTEMPTS {
-        if Holder::Log.has_room() {
-            return Ok(());
-        }
-        tokio::time::sleep(PAUSE).await;
-    }
-    let limit = descriptors::limit();
-    Err(OpenError::Unavailable(format!(
-        "too few of the {limit} file descriptors are left (ulimit -n)"
     )))
 }
 

@@ -52,7 +52,7 @@ use events::{
     Opened, Released, Settled, controller_exit_guard, corruption_reporter, follow,
     replica_exit_guard,
 };
-use logs::{await_descriptor, open_log, settle_data};
+use logs::{open_log, settle_data};
 use resources::log_config;
 use takeover::find;
 
@@ -222,7 +222,7 @@ impl Supervisor {
             let Ok(_turn) = opens.acquire().await else {
                 return;
             };
-            if let Err(error) = await_descriptor().await {
+            if let Err(error) = sleep::await_descriptor(&supervisor).await {
                 let log = Err(error);
                 return supervisor.do_send(Opened { id, restarts, log });
             }

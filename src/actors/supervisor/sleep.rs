@@ -7,8 +7,9 @@ use actix::prelude::*;
 
 use super::{NodeResources, Supervisor};
 use crate::partition::{PartitionHandle, Rested};
-use klamm_engine::supervision::{Asleep, SleepOutcome};
+use klamm_engine::supervision::{Asleep, OpenError, SleepOutcome};
 use klamm_model::{Now, PartitionId, Uptime};
+use klamm_platform::descriptors::{self, Holder};
 use klamm_storage::syncer::abort_if_fatal;
 
 /// How often the supervisor looks for idle replicas, and for sleeping ones to compare.
@@ -125,6 +126,38 @@ impl Handler<Wake> for Supervisor {
     fn handle(&mut self, Wake(id): Wake, context: &mut Self::Context) {
         self.status.message_handled();
         let effects = self.core.wake(id);
+        self.carry_out(effects, None, context);
+    }
+}
+
+/// Waits up to two seconds until a log may take a file descriptor. Meanwhile other replicas fall asleep.
+pub(super) async fn await_descriptor(supervisor: &Addr<Supervisor>) -> Result<(), OpenError> {
+    const ATTEMPTS: u32 = 100;
+    const PAUSE: Duration = Duration::from_millis(20);
+    for _ in 0..ATTEMPTS {
+        if Holder::Log.has_room() {
+            return Ok(());
+        }
+        supervisor.do_send(LacksDescriptor);
+        tokio::time::sleep(PAUSE).await;
+    }
+    let limit = descriptors::limit();
+    Err(OpenError::Unavailable(format!(
+        "too few of the {limit} file descriptors are left (ulimit -n)"
+    )))
+}
+
+/// A log can't be opened until another one is closed.
+#[derive(Message)]
+#[rtype(result = "()")]
+struct LacksDescriptor;
+
+impl Handler<LacksDescriptor> for Supervisor {
+    type Result = ();
+
+    fn handle(&mut self, _: LacksDescriptor, context: &mut Self::Context) {
+        self.status.message_handled();
+        let effects = self.core.free_descriptor();
         self.carry_out(effects, None, context);
     }
 }

@@ -7,6 +7,7 @@ use thiserror::Error;
 
 use klamm_config::ConfigError;
 use klamm_model::{ClusterId, Refusal};
+use klamm_platform::descriptors::LIMIT_MIN;
 use klamm_raft::{ProposeError, RaftError};
 use klamm_storage::data_dir::DataDirError;
 use klamm_storage::meta::MetaError;
@@ -18,6 +19,11 @@ pub enum NodeError {
     /// A value of the config can't be used.
     #[error(transparent)]
     Config(#[from] ConfigError),
+    /// The limit of open files, which is too low to serve a client.
+    #[error(
+        "the limit of open files is {0}, but a node needs at least {LIMIT_MIN}: raise it with `ulimit -n` or LimitNOFILE"
+    )]
+    FewDescriptors(u64),
     /// `[remote]` can't be used.
     #[error("{0}")]
     Remote(String),

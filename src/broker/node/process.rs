@@ -10,7 +10,7 @@ use klamm_actors::exit_guard::remember_panics;
 use klamm_actors::service::{OnFailure, Services};
 use klamm_actors::status::Registry;
 use klamm_config::Config;
-use klamm_platform::platform;
+use klamm_platform::{descriptors, platform};
 
 /// The maximum number of threads for disk I/O of each runtime.
 const BLOCKING_THREADS_MAX: usize = 8;
@@ -20,7 +20,7 @@ const KEPT_BUFFER_BYTES: usize = 8 << 20;
 /// Runs a broker until SIGTERM or SIGINT. Another SIGINT ends the process at once. SIGHUP never ends it.
 pub fn run(config: Config, versions: Versions) -> Result<(), NodeError> {
     platform().probe_optional_calls();
-    raise_descriptor_limit();
+    raise_descriptor_limit()?;
     keep_freed_buffers();
     remember_panics();
     let system = actix::System::with_tokio_rt(runtime);
@@ -75,9 +75,13 @@ fn keep_freed_buffers() {
 }
 
 /// Raises the limit of open files as far as allowed, since each log needs a file and each connection a socket.
-fn raise_descriptor_limit() {
+fn raise_descriptor_limit() -> Result<(), NodeError> {
     if let Err(error) = platform().raise_open_files_limit() {
         log::warn!("can't raise the limit of open files: {error}");
+    }
+    match descriptors::limit() {
+        limit if limit < descriptors::LIMIT_MIN => Err(NodeError::FewDescriptors(limit)),
+        _ => Ok(()),
     }
 }
 

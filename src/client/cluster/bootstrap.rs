@@ -43,12 +43,13 @@ fn has_port(address: &str) -> bool {
         .is_some_and(|(host, port)| host.parse::<Ipv6Addr>().is_ok() && port.parse::<u16>().is_ok())
 }
 
-/// A listener of another protocol closes the first connection without an explanation.
+/// A listener of another protocol closes the first connection without an explanation, and so does a broker that refuses clients.
 pub(super) fn with_hint(mut error: ClientError) -> ClientError {
     if let ClientError::ConnectionLost { reason, .. } = &mut error {
         if !reason.contains("certificate") {
             *reason += &format!(
-                "; this client needs the native listener (port {DEFAULT_PORT} by default)"
+                "; this client needs the native listener (port {DEFAULT_PORT} by default). If that is the right port, \
+                 the broker may be slow or out of connections"
             );
         }
     }

@@ -31,6 +31,8 @@ const WAKE_AHEAD_AFTER: usize = 16;
 const WAKE_AHEAD_MAX: usize = 1_000;
 /// The most replicas that are awake only for maintenance. They may have to copy their whole logs.
 const MAINTAINED_MAX: usize = 1_000;
+/// This many replicas stay awake however few file descriptors are left, since they might not get another one.
+const KEPT_AWAKE: usize = 8;
 
 /// When replicas sleep.
 #[derive(Clone, Copy, Debug)]
@@ -230,6 +232,30 @@ impl Supervision {
         });
         let comparison = self.begin_comparisons();
         self.and_next(Vec::from_iter(comparison))
+    }
+
+    /// A log waits for a file descriptor. The least recently used replica sleeps, and so frees its own.
+    pub fn free_descriptor(&mut self) -> Vec<Effect> {
+        let running = || {
+            self.replicas
+                .iter()
+                .filter(|(_, replica)| may_sleep(replica))
+        };
+        if running().nth(KEPT_AWAKE).is_none() {
+            return Vec::new();
+        }
+        let schedule = &mut self.schedule;
+        if schedule.to_sleep.is_empty() {
+            (schedule.to_sleep).extend(running().map(|(id, _)| (Activity::InUse, *id)));
+        }
+        while let Some((_, id)) = schedule.to_sleep.pop_front() {
+            if let Some(replica) = (self.replicas.get_mut(&id)).filter(|replica| may_sleep(replica))
+            {
+                schedule.falling_asleep.push(id);
+                return Vec::from_iter(replica.sleep(id));
+            }
+        }
+        Vec::new()
     }
 
     /// Wakes the replicas that may have segments to delete or to compact.

@@ -18,6 +18,8 @@ use rustix::process::{Resource, getrlimit};
 /// A node without logs and clients has about this many open: its threads' event queues, listeners, links and metadata.
 const OF_IDLE_NODE: u64 = 80;
 const LOGS_MIN: u64 = 8;
+/// A lower limit leaves nothing for clients, beside an idle node and the reserves.
+pub const LIMIT_MIN: u64 = 128;
 
 /// Whoever keeps a descriptor for long.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
