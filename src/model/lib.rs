@@ -75,5 +75,5 @@ pub use settings::{
 };
 pub use summary::LogSummary;
 pub use text::{host_port, join, truncated};
-pub use time::{Now, SettledClock, Timestamp, Uptime};
+pub use time::{Now, SettledClock, Timestamp, Uptime, millis};
 pub use transaction::{Isolation, Marker, Outcome, ProducerIdentity, TransactionVersion};

@@ -185,7 +185,8 @@ impl SettledClock {
     }
 }
 
-fn millis(duration: Duration) -> i64 {
+/// Whole milliseconds, or `i64::MAX` if there are more.
+pub fn millis(duration: Duration) -> i64 {
     i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
 }
 

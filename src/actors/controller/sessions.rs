@@ -15,7 +15,7 @@ use crate::peer::{Down, LinkState, Peers};
 use klamm_engine::controller::{BrokerSessions, LeaderBalancer, Liveness, urgent_part};
 use klamm_engine::metadata::change::{Change, Decided, Intent};
 use klamm_engine::metadata::{BrokerEpoch, MetadataImage};
-use klamm_model::{BrokerId, Incarnation, PartitionId, Uptime, plural};
+use klamm_model::{BrokerId, Incarnation, PartitionId, Uptime, millis, plural};
 use klamm_raft::Leadership;
 
 /// How soon a refused change is tried again.
@@ -34,7 +34,7 @@ pub async fn keep_sessions(
     let raft = controller.raft();
     let all_peers = || peers.map(Peers::all).unwrap_or_default();
     let (mut leadership, mut images) = (raft.leadership(), raft.image());
-    let session_ms = i64::try_from(session.as_millis()).unwrap_or(i64::MAX);
+    let session_ms = millis(session);
     loop {
         let leads = |now: &Leadership| matches!(now, Leadership::Leader { .. });
         let Ok(term) = leadership.wait_for(leads).await.map(|now| *now) else {

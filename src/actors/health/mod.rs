@@ -19,7 +19,7 @@ use crate::peer::{Handlers, Peers};
 use klamm_engine::health::{Cause, Conduct, Judge, Presence, Report, TICK_MS};
 use klamm_engine::metadata::MetadataImage;
 use klamm_engine::metadata::change::Intent;
-use klamm_model::{BrokerId, Uptime};
+use klamm_model::{BrokerId, Uptime, millis};
 use klamm_storage::fs::written_bytes;
 
 pub use disk::DiskSensor;
@@ -41,7 +41,6 @@ pub struct HealthMonitor {
     exchange: Exchange,
     judge: Judge,
     conduct: Conduct,
-    presence: Presence,
     /// As last logged.
     slow_nodes: Vec<(BrokerId, Cause)>,
     /// The changes that this node's controller is making, and when they began.
@@ -61,7 +60,6 @@ impl HealthMonitor {
             exchange: Exchange::new(peers.clone(), handlers),
             judge: Judge::new(tally.threshold()),
             conduct: Conduct::new(controller.node),
-            presence: Presence::Serving,
             slow_nodes: Vec::new(),
             changing: None,
             controller,
@@ -93,8 +91,10 @@ impl HealthMonitor {
         if self.judge.wants_probes() {
             self.disk.probe();
         }
-        let presence = self.conduct.decide(&reports, &image);
-        self.set_presence(presence);
+        let former_presence = self.conduct.presence();
+        if self.conduct.decide(&reports, &image) != former_presence {
+            self.set_presence(self.conduct.presence());
+        }
         let slack = Duration::from_millis(self.judge.slack_ms().unsigned_abs());
         self.controller.raft().set_slack(slack);
         self.log_verdicts(&image);
@@ -127,10 +127,7 @@ impl HealthMonitor {
     }
 
     /// It logs last, since the log may be on the disk that hangs.
-    fn set_presence(&mut self, presence: Presence) {
-        if std::mem::replace(&mut self.presence, presence) == presence {
-            return;
-        }
+    fn set_presence(&self, presence: Presence) {
         self.clients.set_open(presence == Presence::Serving);
         self.peers.set_isolated(presence == Presence::Withdrawn);
         match presence {
@@ -171,8 +168,4 @@ impl HealthMonitor {
             self.changing = Some((task, Instant::now()));
         }
     }
-}
-
-fn millis(duration: Duration) -> i64 {
-    i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
 }

@@ -69,6 +69,11 @@ impl Conduct {
         }
     }
 
+    /// The latest decision.
+    pub fn presence(&self) -> Presence {
+        self.presence
+    }
+
     /// Takes the signs of one tick. Returns whether the node is stuck, for its report.
     pub fn observe_disk(&mut self, signs: DiskSigns) -> bool {
         let count = |ticks: &mut u32, holds| *ticks = if holds { *ticks + 1 } else { 0 };

@@ -9,7 +9,7 @@ use std::time::Duration;
 use serde::Serialize;
 
 use klamm_client::{Admin, TransactionDescription};
-use klamm_model::Timestamp;
+use klamm_model::{Timestamp, millis};
 
 use super::choices::duration;
 use super::connection::Bootstrap;
@@ -92,7 +92,7 @@ impl From<TransactionDescription> for Described {
             producer_id: transaction.producer.id,
             producer_epoch: transaction.producer.epoch,
             coordinator: transaction.coordinator.0,
-            timeout_ms: i64::try_from(transaction.timeout.as_millis()).unwrap_or(i64::MAX),
+            timeout_ms: millis(transaction.timeout),
             open_for_ms: started_at.map(millis_since),
             partitions,
         }

@@ -13,7 +13,7 @@ use klamm_engine::metadata::MetadataImage;
 use klamm_engine::metadata::alter_partition::{IsrChange, IsrMember, IsrOutcome};
 use klamm_engine::metadata::change::{Change, Decided};
 use klamm_engine::replica::{IsrProposal, Membership};
-use klamm_model::{BrokerId, Incarnation, PartitionEpoch, Uptime};
+use klamm_model::{BrokerId, Incarnation, PartitionEpoch, Uptime, millis};
 
 /// How soon a proposal with an unknown outcome is repeated.
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
@@ -70,7 +70,7 @@ impl IsrProposer {
 impl PartitionLeader {
     /// Proposes another ISR if followers have joined or fallen behind.
     pub(super) fn propose_isr(&mut self, context: &mut Context<Self>) {
-        let lag_max_ms = i64::try_from(self.isr.lag_max.as_millis()).unwrap_or(i64::MAX);
+        let lag_max_ms = millis(self.isr.lag_max);
         let may_join = |membership: &Membership, id| membership.admits(id, &self.isr.image());
         let now = Uptime::now();
         let Some(proposal) = self.replica.propose_isr(lag_max_ms, now, may_join) else {
