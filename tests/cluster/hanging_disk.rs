@@ -3,9 +3,10 @@
 use std::time::Instant;
 
 use klamm_harness::history::{Copies, check};
+use klamm_harness::http::request;
 use klamm_harness::mixed_writers::{MixedWriters, ONE_REQUEST, PARTITIONS, TOPIC};
 use klamm_harness::small_disks::HangingDisk;
-use klamm_harness::{Cluster, FINDS_SLOW_NODES, NODES};
+use klamm_harness::{Cluster, FINDS_SLOW_NODES, NODES, eventually};
 
 use crate::RECORDS_BETWEEN;
 
@@ -41,6 +42,7 @@ async fn hang_the_leaders_disk(file_system: &str, settings: &[(&str, &str)]) {
     cluster.node(victim).stop();
     let disk = HangingDisk::in_place_of(cluster.node(victim).data_dir(), file_system);
     cluster.restart(&[victim]);
+    let http = cluster.serve_http();
     let client = cluster.client().await;
     cluster.create_partitions(&client, TOPIC, PARTITIONS).await;
     loop {
@@ -59,6 +61,9 @@ async fn hang_the_leaders_disk(file_system: &str, settings: &[(&str, &str)]) {
     disk.hang();
     writers.await_all(RECORDS_BETWEEN).await;
     println!("all writers continue after {:?}", hung.elapsed());
+    eventually("the node isn't ready", || {
+        !matches!(request(http[0], "GET", "/health/ready", ""), Ok((200, _)))
+    });
     disk.resume();
 
     cluster.await_in_sync(TOPIC).await;

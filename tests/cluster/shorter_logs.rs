@@ -196,6 +196,10 @@ async fn an_operator_sees_what_each_choice_drops_and_names_the_replica() {
         refused.contains("Broker 4 has no running replica"),
         "{refused}"
     );
+    fails(
+        &cluster,
+        &[&elect[..], &["--replica", "4", "--dry-run"]].concat(),
+    );
     assert_eq!(cluster.leader_of(&client, "orders", 0).await, None);
 
     succeeds(&cluster, &[&elect[..], &["--replica", "3"]].concat());

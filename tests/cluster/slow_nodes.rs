@@ -1,10 +1,11 @@
 //! Nodes that still answer, but slowly.
 
+use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
-use klamm::client::Client;
+use klamm::client::{Acks, Client, ProducerConfig};
 use klamm::model::BrokerId;
-use klamm_harness::history::{Copies, check};
+use klamm_harness::history::{Copies, Outcome, check};
 use klamm_harness::http::get;
 use klamm_harness::network::Network;
 use klamm_harness::{Cluster, FINDS_SLOW_NODES, NODES, WAIT_MAX, Wait, eventually};
@@ -128,6 +129,31 @@ async fn a_controller_with_slow_links_hands_over_and_its_followers_are_not_blame
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_with_slow_links_hands_over_the_records_that_it_alone_has_acknowledged() {
+    let scene = Scene::start().await;
+    let (cluster, client) = (&scene.cluster, &scene.client);
+    let writers = scene.begin_writing(NODES[0]).await;
+    let config = ProducerConfig {
+        acks: Acks::Leader,
+        ..ProducerConfig::default()
+    };
+    let hasty_writers = Writers::start_with(cluster, TOPIC, 1, &config).await;
+    scene.network.delay(NODES[0], Duration::from_millis(200));
+    scene.await_verdict(NODES[0], "network");
+    hasty_writers.await_more(100).await;
+    scene.network.heal();
+    writers.stop().await;
+    let sent = hasty_writers.stop().await;
+    cluster.await_in_sync(TOPIC).await;
+    let read = HashMap::<_, _>::from_iter(cluster.read_all(client, TOPIC).await);
+    for record in sent {
+        if let Outcome::Acknowledged(offset) = record.outcome {
+            assert_eq!(read.get(&offset), Some(&record.value), "offset {offset}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_that_is_starved_of_cpu_time_hands_over() {
     let mut scene = Scene::start().await;
     let writers = scene.begin_writing(NODES[1]).await;
@@ -185,4 +211,44 @@ async fn when_all_links_are_slower_than_a_heartbeat_the_metadata_can_still_chang
     assert!((scene.cluster.nodes().iter()).all(|node| !node.log().contains("is slow")));
     scene.network.heal();
     scene.finish(writers).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_controller_is_elected_and_works_although_the_majority_needs_a_slow_voter() {
+    let mut scene = Scene::start().await;
+    let controller = scene.cluster.controller(&scene.client).await;
+    let slow = BrokerId(controller.0 % 3 + 1);
+    let quick = BrokerId(slow.0 % 3 + 1);
+    scene.slow_disk(slow, 3 * SLOW_SYNC / 2).await;
+    scene.cluster.node(controller).kill();
+
+    eventually("a topic can be created", || {
+        let arguments = ["topic", "create", "later", "--replication-factor", "1"];
+        let (is_created, output) = run(&scene.cluster, &arguments);
+        is_created || output.contains("already exists")
+    });
+    for node in [slow, quick] {
+        let log = scene.cluster.node(node).log();
+        assert!(!log.contains("can't reach a majority"), "{log}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_drain_avoids_a_slow_node_and_warns_if_it_needs_it() {
+    let scene = Scene::start().await;
+    let (cluster, client) = (&scene.cluster, &scene.client);
+    cluster.create_on(client, "single", &[1]).await;
+    cluster.create_on(client, "double", &[1, 2]).await;
+    cluster.create_on(client, "also-double", &[2, 3]).await;
+    let writers = Writers::start(cluster, "also-double", 1).await;
+    scene.slow_disk(NODES[2], SLOW_SYNC).await;
+    scene.await_verdict(NODES[2], "disk");
+
+    let drain = ["cluster", "drain", "1", "--dry-run"];
+    assert!(succeeds(cluster, &drain).contains("broker 3 is slow"));
+    succeeds(cluster, &["topic", "delete", "double"]);
+    eventually("the replica avoids the slow node", || {
+        succeeds(cluster, &drain).trim() == "single-0 would move to 2"
+    });
+    drop(writers);
 }

@@ -25,10 +25,19 @@ impl Writers {
     /// Each writes one record after the other to the only partition of a topic, with acks=all and as an
     /// idempotent producer of its own.
     pub async fn start(cluster: &Cluster, topic: &str, count: usize) -> Writers {
+        Writers::start_with(cluster, topic, count, &ProducerConfig::default()).await
+    }
+
+    pub async fn start_with(
+        cluster: &Cluster,
+        topic: &str,
+        count: usize,
+        config: &ProducerConfig,
+    ) -> Writers {
         let shared = Arc::new(Shared::default());
         let mut tasks = Vec::new();
         for writer in 0..count {
-            let producer = cluster.client().await.producer(ProducerConfig::default());
+            let producer = cluster.client().await.producer(config.clone());
             let (shared, topic) = (shared.clone(), topic.to_owned());
             tasks.push(tokio::spawn(async move {
                 let mut sent = Vec::new();

@@ -4,7 +4,7 @@ mod balance;
 mod certificates;
 pub mod cordon;
 mod drain;
-mod findings;
+pub mod findings;
 mod join;
 mod offline;
 mod ok_to_stop;

@@ -26,7 +26,9 @@ pub async fn answer(context: &ApiContext, _: Request, session: &Session) -> Resp
         .extend(without_bucket(&image, context.cluster.node));
     (response.findings)
         .retain(|it| session.allows(Operation::Describe, Resource::topic(&it.topic)));
-    if context.cluster.controller.active_broker() == context.cluster.node {
+    // The active controller has the latest verdicts. Without a controller, no node has later ones.
+    let controller = context.cluster.controller.active_broker();
+    if [context.cluster.node, BrokerId::NONE].contains(&controller) {
         let slow = image.slow_brokers().map(|(broker_id, cause)| Finding {
             topic: String::new(),
             partition: -1,

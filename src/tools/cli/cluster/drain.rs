@@ -8,6 +8,7 @@ use klamm_client::{Admin, ClientError};
 use klamm_model::BrokerId;
 
 use super::cordon::{print_cordoned, without_cordoned};
+use super::findings::slow_brokers;
 use crate::connection::Bootstrap;
 use crate::error::CliError;
 use crate::output::{inform, joined, partitions, print, warn};
@@ -48,16 +49,29 @@ pub async fn drain(args: Drain) -> Result<(), CliError> {
     }
 }
 
-/// The brokers that can take the replicas, and the moves.
+/// The brokers that can take the replicas, and the moves. A slow broker is among them only if it is needed.
 pub async fn plan(
     bootstrap: &Bootstrap,
     admin: &Admin,
     broker: BrokerId,
 ) -> Result<(Brokers, Vec<Placement>), AdminError> {
     let mut others = patiently(|| brokers::active(admin)).await?;
+    let slow = slow_brokers(bootstrap, admin, &Vec::from_iter(others.keys().copied())).await;
     others.remove(&broker);
     let others = without_cordoned(bootstrap, admin, others).await;
+    let mut quick = others.clone();
+    quick.retain(|id, _| !slow.contains(id));
+    if quick.len() < others.len() {
+        if let Ok(planned) = patiently(|| drain::plan(admin, broker, &quick)).await {
+            return Ok((quick, planned));
+        }
+    }
     let planned = patiently(|| drain::plan(admin, broker, &others)).await?;
+    for id in others.keys().filter(|id| slow.contains(id)) {
+        warn(&format!(
+            "broker {id} is slow, so moves to it end only after it has recovered"
+        ));
+    }
     Ok((others, planned))
 }
 

@@ -1,13 +1,16 @@
 //! What brokers know to be wrong with partitions: damage, differing replicas, and why no leader is elected.
 
+use std::collections::BTreeSet;
+
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
+use crate::connection::Bootstrap;
 use crate::output::{Table, Text, or_dash};
 use klamm_admin::brokers::BROKER_TIMEOUT;
 use klamm_client::Admin;
-use klamm_model::BrokerId;
-use klamm_protocol::describe_integrity::Finding;
+use klamm_model::{BrokerId, Operation, Resource};
+use klamm_protocol::describe_integrity::{Finding, SLOW};
 
 /// Brokers that don't answer, or run a release before 0.4.0, are left out.
 pub async fn gather(admin: &Admin, brokers: &[BrokerId]) -> Vec<Finding> {
@@ -19,6 +22,25 @@ pub async fn gather(admin: &Admin, brokers: &[BrokerId]) -> Vec<Finding> {
     let mut findings = Vec::from_iter(answers.join_all().await.into_iter().flatten().flatten());
     findings.sort_by_cached_key(|it| (it.topic.clone(), it.partition, it.broker_id));
     findings
+}
+
+/// The brokers that one of these knows to be slow. It is empty if the user may not ask.
+pub async fn slow_brokers(
+    bootstrap: &Bootstrap,
+    admin: &Admin,
+    asked: &[BrokerId],
+) -> BTreeSet<BrokerId> {
+    // Asking without the right would be logged as a denial.
+    if bootstrap
+        .is_denied(admin, Operation::Describe, Resource::CLUSTER)
+        .await
+    {
+        return BTreeSet::new();
+    }
+    let findings = gather(admin, asked).await.into_iter();
+    BTreeSet::from_iter(
+        findings.filter_map(|finding| (finding.kind == SLOW).then_some(finding.broker_id)),
+    )
 }
 
 pub fn table(findings: &[Finding]) -> Text {

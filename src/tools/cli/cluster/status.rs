@@ -11,7 +11,7 @@ use crate::connection::Bootstrap;
 use crate::error::CliError;
 use crate::output::{Output, Table, Text, age, counted, or_dash, partitions};
 use klamm_admin::brokers::BROKER_TIMEOUT;
-use klamm_client::PartitionMetadata;
+use klamm_client::{ClientError, PartitionMetadata};
 use klamm_model::{Operation, Resource};
 use klamm_protocol::describe_integrity::{
     DAMAGED, DIVERGED, Finding, LEADERLESS, NO_BUCKET, SLOW, UNCHECKED,
@@ -126,7 +126,13 @@ impl Shown {
 }
 
 pub async fn status(args: Status) -> Result<(), CliError> {
-    let shown = gather(&args.bootstrap).await?;
+    let shown = match gather(&args.bootstrap).await {
+        // A broker closes its connections at the moment at which it turns out to be slow.
+        Err(CliError::Client(ClientError::ConnectionLost { .. })) => {
+            gather(&args.bootstrap).await?
+        }
+        shown => shown?,
+    };
     args.output.print(&shown, || text(&shown))?;
     let problems = shown.problems();
     match args.check && !problems.is_empty() {

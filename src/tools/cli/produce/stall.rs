@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use tokio::time::{sleep, timeout};
 
 use super::Args;
+use crate::cluster::findings::slow_brokers;
 use crate::cluster::quorum;
 use crate::output::{joined, warn};
 use klamm_admin::brokers::BROKER_TIMEOUT;
@@ -67,6 +68,10 @@ async fn causes(args: &Args, client: &Client) -> Result<Vec<String>, ClientError
             broker.broker_id, broker.host, broker.port
         ));
     }
+    let answering = brokers.iter().filter(|broker| broker.process_id != 0);
+    let answering = Vec::from_iter(answering.map(|broker| broker.broker_id));
+    let slow = slow_brokers(&args.bootstrap, &admin, &answering).await;
+    causes.extend(slow.iter().map(|id| format!("broker {id} is slow")));
     // Asking without the right would be logged as a denial.
     let (describe, cluster) = (Operation::Describe, Resource::CLUSTER);
     if !args.bootstrap.is_denied(&admin, describe, cluster).await {
