@@ -97,7 +97,7 @@ async fn call(
     let answer = match client.call(target, message).await? {
         Reply::Appended(answer) => answer,
         Reply::Storing => {
-            followers.record_contact(term, target, sent);
+            followers.record_storing(term, target, sent);
             return Err(anyhow!("voter {target} is still waiting for its disk"));
         }
         _ => return Err(anyhow!("voter {target} sent an unexpected response")),

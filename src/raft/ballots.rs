@@ -105,7 +105,9 @@ impl Ballots {
         visit: impl FnOnce(&mut HashSet<NodeId>) -> bool,
     ) -> bool {
         let mut latest = lock(&self.latest);
-        latest.take_if(|(known, _)| *known != candidacy);
-        visit(&mut latest.get_or_insert((candidacy, HashSet::new())).1)
+        // The requests of a lost election go on until the next term is saved.
+        latest.take_if(|(known, _)| *known != candidacy && known.term <= candidacy.term);
+        let (known, supporters) = latest.get_or_insert((candidacy, HashSet::new()));
+        *known == candidacy && visit(supporters)
     }
 }

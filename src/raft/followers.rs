@@ -14,6 +14,8 @@ pub(super) struct Follower {
     pub acknowledged: Option<u64>,
     /// When the latest request was sent that it answered as a follower.
     pub last_contact: Option<Instant>,
+    /// When the latest request was sent that found it waiting for its disk.
+    pub last_storing: Option<Instant>,
     /// When the latest request was sent after which it had the whole log.
     pub caught_up: Option<Instant>,
 }
@@ -42,6 +44,12 @@ impl Followers {
         self.update(term, voter, |follower| {
             follower.last_contact = follower.last_contact.max(Some(sent));
         });
+    }
+
+    /// Records that a follower was waiting for its disk when it got a request from the time `sent`.
+    pub fn record_storing(&self, term: u64, voter: NodeId, sent: Instant) {
+        self.record_contact(term, voter, sent);
+        self.update(term, voter, |follower| follower.last_storing = Some(sent));
     }
 
     /// Records that a voter has the log up to this index.
@@ -82,11 +90,13 @@ impl Followers {
     }
 
     /// Whether a voter that has answered since then may lack entries. The others wouldn't receive
-    /// any.
+    /// any, and a voter that has waited for its disk is still storing them.
     pub fn any_lags(&self, term: u64, last: u64, since: Instant) -> bool {
         let inner = lock(&self.inner);
         let lags = |follower: &&Follower| {
-            follower.last_contact >= Some(since) && follower.acknowledged < Some(last)
+            follower.last_contact >= Some(since)
+                && follower.last_storing < Some(since)
+                && follower.acknowledged < Some(last)
         };
         inner.term == term && inner.followers.values().any(|follower| lags(&follower))
     }
@@ -149,6 +159,8 @@ mod tests {
         assert!(!followers.any_lags(1, 10, later), "3 is gone");
         followers.record_contact(1, 3, later);
         assert!(followers.any_lags(1, 10, later), "3 is there again");
+        followers.record_storing(1, 3, later);
+        assert!(!followers.any_lags(1, 10, later), "3 is storing them");
         followers.record_acknowledged(1, 3, 10);
         assert!(!followers.any_lags(1, 10, later));
         assert!(!followers.any_lags(2, 11, later), "of another term");

@@ -21,7 +21,7 @@ const ANNOUNCEMENT_TIME_MAX: Duration = Duration::from_millis(300);
 #[derive(Clone, Copy, Debug, Default)]
 enum Voting {
     #[default]
-    NotYet,
+    Idle,
     Saving,
     AwaitingWinnerUntil(Instant),
 }
@@ -45,20 +45,23 @@ impl Patience {
         *lock(&self.slack) = slack;
     }
 
-    /// Runs the write of a term or a vote.
-    pub async fn while_voting<T>(&self, save: impl Future<Output = T>) -> T {
+    /// Runs the write of a term, with or without a vote in it.
+    pub async fn while_voting<T>(&self, has_vote: bool, save: impl Future<Output = T>) -> T {
         let began = Instant::now();
         *lock(&self.voting) = Voting::Saving;
         let saved = save.await;
         let deadline = Instant::now() + began.elapsed().min(ANNOUNCEMENT_TIME_MAX);
-        *lock(&self.voting) = Voting::AwaitingWinnerUntil(deadline);
+        *lock(&self.voting) = match has_vote {
+            true => Voting::AwaitingWinnerUntil(deadline),
+            false => Voting::Idle,
+        };
         saved
     }
 
     /// Whether an election is waiting for this voter's disk. A new election would only have to wait again.
     pub fn is_voting(&self) -> bool {
         match *lock(&self.voting) {
-            Voting::NotYet => false,
+            Voting::Idle => false,
             Voting::Saving => true,
             Voting::AwaitingWinnerUntil(deadline) => Instant::now() < deadline,
         }

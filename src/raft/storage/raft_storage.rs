@@ -62,7 +62,9 @@ impl RaftStorage<LogBatch, Applied> for Storage {
             ));
         }
         let save = self.write_hard_state(hard_state.clone());
-        self.patience.while_voting(save).await
+        self.patience
+            .while_voting(hard_state.voted_for.is_some(), save)
+            .await
     }
 
     async fn get_log_entries(&self, start: u64, stop: u64) -> anyhow::Result<Vec<Entry<LogBatch>>> {
