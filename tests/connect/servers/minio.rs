@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::net::TcpListener;
+use std::net::{TcpListener, TcpStream};
 use std::path::Path;
 use std::process::{Child, Command};
 use std::thread;
@@ -88,7 +88,9 @@ impl Minio {
             }
             thread::sleep(Duration::from_millis(20));
             let log = fs::read_to_string(&log).unwrap();
-            if log.contains("API: http://") {
+            // That line alone doesn't prove that it listens.
+            if log.contains("API: http://") && TcpStream::connect(("127.0.0.1", self.port)).is_ok()
+            {
                 return;
             }
             assert!(
