@@ -44,6 +44,16 @@ impl Evidence<'_> {
         (all.total > 0).then_some(is_accused && late(&all) > all.shared && !is_not_alone)
     }
 
+    /// Whether records have waited long for any other node.
+    pub fn is_another_late(&self, suspect: BrokerId) -> bool {
+        let mut waits = self.witnesses().flat_map(|(_, report)| &report.waits);
+        waits.any(|(node, waits)| {
+            *node != suspect
+                && self.image.is_fit(*node)
+                && self.threshold.is_reached_by(waits.longest_ms)
+        })
+    }
+
     /// Whether a node fails in a way that needs no records to show. A slow probe alone may only mean a busy disk, but it keeps
     /// a slow node from returning.
     pub fn has_bad_vitals(&self, suspect: BrokerId) -> bool {

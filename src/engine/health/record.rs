@@ -12,6 +12,9 @@ const PROBATION_MS_MIN: i64 = 10_000;
 const PROBATION_MS_MAX: i64 = 600_000;
 /// Suspicion that no records renew or refute fades by a point in this time.
 const FADING_MS: i64 = 5_000;
+/// A backlog makes a busy node late without any other sign, but it moves from node to node. So lateness without a cause
+/// convicts a node only after all others have been quick for this long.
+const UNEXPLAINED_MS: i64 = 30_000;
 
 /// Rises by two points with each bad tick, and falls by one with each good tick. So two bad seconds in a row convict a
 /// node, and so does a fault that comes and goes but lasts more than a third of the time.
@@ -49,6 +52,8 @@ pub(super) struct Record {
     pub cause: Cause,
     lateness: Suspicion,
     lateness_changed: Uptime,
+    /// Since when it has been suspected, and all other replicas have been quick.
+    late_alone_since: Uptime,
     vitals: Suspicion,
     workload: Workload,
     standing: Standing,
@@ -62,6 +67,7 @@ impl Record {
             cause: Cause::Unknown,
             lateness: Suspicion::default(),
             lateness_changed: now,
+            late_alone_since: now,
             vitals: Suspicion::default(),
             workload: Workload::default(),
             standing: Standing::Trusted,
@@ -96,8 +102,18 @@ impl Record {
     fn update_suspicion(&mut self, broker: &Broker, evidence: &Evidence<'_>, now: Uptime) {
         let is_slow = broker.slowness.is_some();
         let fades = is_slow || now - self.lateness_changed >= FADING_MS;
+        if !self.is_suspected() || evidence.is_another_late(broker.id) {
+            self.late_alone_since = now;
+        }
+        let cause = evidence.cause(broker.id);
+        let may_be_backlog =
+            cause == Cause::Unknown && !is_slow && now - self.late_alone_since < UNEXPLAINED_MS;
         if let Some(is_late) = evidence.is_late(broker.id).or(fades.then_some(false)) {
-            (self.lateness, self.lateness_changed) = (self.lateness.after(is_late), now);
+            let limit = match may_be_backlog {
+                true => self.lateness.after(false).max(Suspicion::EXCUSED),
+                false => Suspicion::MAX,
+            };
+            (self.lateness, self.lateness_changed) = (self.lateness.after(is_late).min(limit), now);
         }
         self.vitals = self.vitals.after(evidence.has_bad_vitals(broker.id));
         let limit = match self.workload.is_heavy() && !is_slow {
@@ -105,7 +121,7 @@ impl Record {
             false => Suspicion::MAX,
         };
         (self.lateness, self.vitals) = (self.lateness.min(limit), self.vitals.min(limit));
-        self.cause = match (evidence.cause(broker.id), self.cause) {
+        self.cause = match (cause, self.cause) {
             _ if self.suspicion() == Suspicion::default() => Cause::Unknown,
             // A starved process also answers late between its pauses.
             (Cause::Unknown, known) | (Cause::Network, known @ Cause::Cpu) => known,

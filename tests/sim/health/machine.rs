@@ -13,6 +13,8 @@ pub enum Sickness {
     SlowSyncs(i64),
     SlowLinks(i64),
     Starved(i64),
+    /// Records wait in its mailboxes, which no other measurement shows.
+    Backlog(i64),
 }
 
 pub struct Machine {
@@ -44,7 +46,11 @@ impl Machine {
     pub fn store(&mut self, bytes: u64, now: i64) -> i64 {
         self.written_bytes += bytes;
         self.queued_until += bytes as f64 / self.bytes_per_ms;
-        self.sync_ms(now) + self.pause_ms()
+        let backlog_ms = match self.sickness {
+            Some(Sickness::Backlog(delay_ms)) => delay_ms,
+            _ => 0,
+        };
+        self.sync_ms(now) + self.pause_ms() + backlog_ms
     }
 
     pub fn sync_ms(&self, now: i64) -> i64 {

@@ -127,6 +127,24 @@ fn nobody_is_slow_when_a_backlog_queues_at_the_weakest_disk() {
 }
 
 #[test]
+fn a_backlog_that_moves_between_nodes_convicts_nobody_but_one_that_stays_does() {
+    for seed in seeds() {
+        let mut cluster = warm_cluster(seed);
+        for node in (0..NODES).cycle().take(9) {
+            cluster.machines[node].sickness = Some(Sickness::Backlog(SECOND));
+            let duration_ms = cluster.random.below(20 * SECOND as usize) as i64;
+            cluster.run(SECOND + duration_ms);
+            cluster.machines[node].sickness = None;
+        }
+        assert_eq!(cluster.convictions, 0, "seed {seed}");
+
+        cluster.machines[0].sickness = Some(Sickness::Backlog(SECOND));
+        cluster.run(10 * MINUTE);
+        assert_eq!(cluster.duties_of(0), (0, 0), "seed {seed}");
+    }
+}
+
+#[test]
 fn a_hanging_disk_is_found_under_full_load() {
     for seed in seeds() {
         let mut cluster = warm_cluster(seed);
