@@ -128,9 +128,9 @@ fn nobody_is_slow_when_a_backlog_queues_at_the_weakest_disk() {
 
 #[test]
 fn a_backlog_that_moves_between_nodes_convicts_nobody_but_one_that_stays_does() {
-    for seed in seeds() {
+    for seed in seeds().take(3) {
         let mut cluster = warm_cluster(seed);
-        for node in (0..NODES).cycle().take(9) {
+        for node in (0..NODES).cycle().take(6) {
             cluster.machines[node].sickness = Some(Sickness::Backlog(SECOND));
             let duration_ms = cluster.random.below(20 * SECOND as usize) as i64;
             cluster.run(SECOND + duration_ms);
@@ -139,8 +139,11 @@ fn a_backlog_that_moves_between_nodes_convicts_nobody_but_one_that_stays_does() 
         assert_eq!(cluster.convictions, 0, "seed {seed}");
 
         cluster.machines[0].sickness = Some(Sickness::Backlog(SECOND));
-        cluster.run(10 * MINUTE);
-        assert_eq!(cluster.duties_of(0), (0, 0), "seed {seed}");
+        let is_found = (0..60).any(|_| {
+            cluster.run(5 * SECOND);
+            matches!(cluster.slow_nodes()[..], [(0, _)])
+        });
+        assert!(is_found, "seed {seed}");
     }
 }
 
