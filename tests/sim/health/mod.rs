@@ -18,9 +18,10 @@ const MINUTE: i64 = 60 * SECOND;
 /// A commit on healthy machines takes no longer, unless one of them stalls.
 const HEALTHY_COMMIT_MS: i64 = 30;
 
+/// A seed takes seconds, so there are fewer of them than in the other simulators.
 fn seeds() -> Range<u64> {
     let first = env_number("KLAMM_SEED", 1);
-    first..first + env_number("KLAMM_SEEDS", 12)
+    first..first + env_number("KLAMM_SEEDS", 240).div_ceil(40)
 }
 
 /// A cluster that has run for a while under a light load.
