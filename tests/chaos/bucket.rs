@@ -82,8 +82,8 @@ impl Bucket {
             !self.store.has_delayed_requests()
         })
         .await;
-        // It fails while the nodes still report errors of the store.
-        let back_up = format!("backup now --bootstrap {}", cluster.bootstrap());
+        // Earlier restore points keep their objects. The command fails while the nodes still report errors of the store.
+        let back_up = format!("backup erase --execute --bootstrap {}", cluster.bootstrap());
         retry(async || self.run(&back_up)).await;
         let partitions = retry(async || self.check_folders(client).await).await;
         let verified = self.run("backup verify").unwrap();
@@ -112,8 +112,13 @@ impl Bucket {
         }
         for (folder, objects) in folders {
             let is_tidy = match (&*folder, partitions.get(&folder)) {
-                // The marker. A node deletes its old claims only when it uploads again.
-                ("", _) => objects.keys().filter(|it| !it.ends_with(".claim")).count() == 1,
+                // A node deletes its old claims only when it uploads again.
+                ("", _) => objects.keys().all(|name| {
+                    [".marker", ".claim", ".home"]
+                        .iter()
+                        .any(|suffix| name.ends_with(suffix))
+                }),
+                ("points", _) => true,
                 // The last snapshot, and the one before it.
                 ("metadata", _) => objects.len() <= 2,
                 (_, partition) => partition.is_some_and(|it| has_only(it, &objects)),
