@@ -99,7 +99,7 @@ impl HealthMonitor {
         self.controller.raft().set_slack(slack);
         self.log_verdicts(&image);
         let node = self.controller.node;
-        (self.tally).set_verdict_near(self.judge.may_soon_convict(node, &image));
+        (self.tally).set_verdict_near(self.judge.may_soon_depose(node, &image));
         let is_slow = self.judge.slowness_of(node, &image, now).is_some();
         let successors = Vec::from_iter(
             reports

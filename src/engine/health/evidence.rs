@@ -1,5 +1,6 @@
 //! What the reports of one tick say about each node.
 
+use super::links::{LOSSY, Links};
 use super::{Cause, Report, Reports, Threshold, Waits};
 use crate::metadata::MetadataImage;
 use klamm_model::BrokerId;
@@ -7,6 +8,7 @@ use klamm_model::BrokerId;
 /// The reports of one tick.
 pub(super) struct Evidence<'a> {
     pub reports: &'a Reports,
+    pub links: &'a Links,
     pub image: &'a MetadataImage,
     pub threshold: Threshold,
 }
@@ -62,6 +64,7 @@ impl Evidence<'_> {
             .witnesses_of(suspect)
             .filter(|report| self.answers_late(suspect, report));
         2 * accusers.count() > self.witnesses_of(suspect).count()
+            || self.loses_packets(suspect)
             || (self.has_slow_disk(suspect) && (is_stuck || self.image.is_slow(suspect)))
     }
 
@@ -72,6 +75,8 @@ impl Evidence<'_> {
         let mut witnesses = self.witnesses_of(suspect);
         if is_starved {
             Cause::Cpu
+        } else if self.loses_packets(suspect) {
+            Cause::Network
         } else if witnesses.any(|report| self.answers_late(suspect, report)) {
             // A node that hasn't reported may be paused as well.
             match self.reports.contains_key(&suspect) {
@@ -83,6 +88,10 @@ impl Evidence<'_> {
         } else {
             Cause::Unknown
         }
+    }
+
+    fn loses_packets(&self, suspect: BrokerId) -> bool {
+        self.links.stall_only_at(suspect, LOSSY, self.image)
     }
 
     fn has_slow_disk(&self, suspect: BrokerId) -> bool {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::evidence::Evidence;
+use super::links::{LOSSY, Links};
 use super::record::Record;
 use super::{Cause, Report, Reports, Threshold};
 use crate::metadata::MetadataImage;
@@ -24,6 +25,7 @@ const SLACK_KEPT_MS: i64 = 10_000;
 pub struct Judge {
     threshold: Threshold,
     records: BTreeMap<BrokerId, Record>,
+    links: Links,
     wants_probes: bool,
     slack_ms: i64,
     slack_until: Uptime,
@@ -35,6 +37,7 @@ impl Judge {
         Judge {
             threshold,
             records: BTreeMap::new(),
+            links: Links::default(),
             wants_probes: false,
             slack_ms: 0,
             slack_until: Uptime(0),
@@ -43,8 +46,10 @@ impl Judge {
 
     /// Takes the reports that have arrived since the previous tick.
     pub fn tick(&mut self, reports: &Reports, image: &MetadataImage, now: Uptime) {
+        self.links.observe(reports, image, self.threshold);
         let evidence = Evidence {
             reports,
+            links: &self.links,
             image,
             threshold: self.threshold,
         };
@@ -63,19 +68,19 @@ impl Judge {
             || (self.records.iter()).any(|(node, record)| {
                 image.is_active(*node) && (record.is_suspected() || image.is_slow(*node))
             });
-        self.update_slack(&evidence, now);
+        let slack_ms = Judge::needed_slack_ms(&evidence);
+        if slack_ms >= self.slack_ms || now >= self.slack_until {
+            (self.slack_ms, self.slack_until) = (slack_ms, now + SLACK_KEPT_MS);
+        }
     }
 
-    fn update_slack(&mut self, evidence: &Evidence<'_>, now: Uptime) {
+    fn needed_slack_ms(evidence: &Evidence<'_>) -> i64 {
         let common = |delay_ms: fn(&Report) -> i64| {
             Some(evidence.common_delay_ms(delay_ms)).filter(|ms| *ms >= COMMON_DELAY_MS_MIN)
         };
         let sync_ms = common(|report| report.probe_ms.unwrap_or(0)).unwrap_or(0);
         let pause_ms = common(|report| report.pause_ms).unwrap_or(0);
-        let slack_ms = SLACK_MS_MAX.min(SYNCS_PER_CHANGE * (sync_ms + pause_ms));
-        if slack_ms >= self.slack_ms || now >= self.slack_until {
-            (self.slack_ms, self.slack_until) = (slack_ms, now + SLACK_KEPT_MS);
-        }
+        SLACK_MS_MAX.min(SYNCS_PER_CHANGE * (sync_ms + pause_ms))
     }
 
     /// Whether the nodes' disks should be compared.
@@ -115,9 +120,13 @@ impl Judge {
         })
     }
 
-    /// Whether a node may lose its leaderships at any moment.
-    pub fn may_soon_convict(&self, node: BrokerId, image: &MetadataImage) -> bool {
-        !image.is_slow(node) && self.records.get(&node).is_some_and(Record::is_accused)
+    /// Whether this judge's own node may lose its leaderships at any moment. The controller's judge may be ahead of this
+    /// one, since the node's bad links delay its peers' reports.
+    pub fn may_soon_depose(&self, node: BrokerId, image: &MetadataImage) -> bool {
+        image.is_slow(node)
+            || self.records.get(&node).is_some_and(Record::is_accused)
+            || self.links.are_slow_only_at(node, image, self.threshold)
+            || self.links.stall_only_at(node, LOSSY / 2.0, image)
     }
 
     /// Why a node is slow, by the metadata or by a verdict that is due.

@@ -6,12 +6,13 @@
 //! | Evidence | Finds |
 //! |---|---|
 //! | how long each replica takes to store the same records, timed by their leader | a slow disk, link or CPU of a follower, and a slow disk of the leader |
-//! | round trips on the control links | a slow link or a starved CPU, also of a node that only leads |
+//! | round trips on the control links | a slow or lossy link, or a starved CPU, also of a node that only leads |
 //! | a small write and sync, while a node's threads or syncs are stuck | a disk that blocks a leader, so that it times nothing |
 //!
 //! | File | Contents |
 //! |---|---|
 //! | `evidence` | what the reports of one tick say about a node |
+//! | `links` | what the judge remembers of the round trips, to find lost packets |
 //! | `record` | what the judge remembers of a node: suspicion, probation |
 //! | `workload` | tells a busy node from a slow one |
 //! | `judge` | the verdicts |
@@ -20,6 +21,7 @@
 mod conduct;
 mod evidence;
 mod judge;
+mod links;
 mod record;
 #[cfg(test)]
 mod tests;

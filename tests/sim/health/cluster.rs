@@ -15,6 +15,7 @@ use klamm_harness::rng::Rng;
 use uuid::Uuid;
 
 use super::machine::Machine;
+use super::outlook::Outlook;
 use crate::NODES;
 use crate::metadata::{Metadata, id};
 use crate::rules::Broken;
@@ -23,8 +24,8 @@ const TOPIC: &str = "events";
 const TOPIC_ID: TopicId = TopicId(Uuid::from_u128(2));
 const PARTITIONS: usize = 6;
 const MIN_IN_SYNC: usize = 2;
-const THRESHOLD: Threshold = Threshold(100);
-const STEP_MS: i64 = 10;
+pub const THRESHOLD: Threshold = Threshold(100);
+pub const STEP_MS: i64 = 10;
 const LAG_MAX_MS: i64 = 10_000;
 /// The most uncommitted batches of a producer.
 const BATCHES_IN_FLIGHT: usize = 32;
@@ -55,6 +56,7 @@ pub struct Cluster {
     now: i64,
     metadata: Metadata,
     judge: Judge,
+    outlooks: Vec<Outlook>,
     leaders: Vec<Leader>,
     /// By leader and by replica.
     waits: BTreeMap<BrokerId, BTreeMap<BrokerId, Waits>>,
@@ -86,6 +88,7 @@ impl Cluster {
             now: 0,
             metadata,
             judge: Judge::new(THRESHOLD),
+            outlooks: (0..NODES).map(|node| Outlook::new(id(node))).collect(),
             waits: BTreeMap::new(),
             latencies: Vec::new(),
         }
@@ -113,6 +116,11 @@ impl Cluster {
     pub fn slow_nodes(&self) -> Vec<(usize, Cause)> {
         let slow = self.metadata.latest().slow_brokers();
         slow.map(|(node, cause)| (node.0 as usize, cause)).collect()
+    }
+
+    /// For how long a node has expected to lose its leaderships.
+    pub fn forewarning_ms(&self, node: usize) -> i64 {
+        (self.outlooks[node].expects_verdict_since).map_or(0, |since| Uptime(self.now) - since)
     }
 
     /// The numbers of partitions that a node leads, and in which it is in sync.
@@ -164,6 +172,9 @@ impl Cluster {
         let reports = Reports::from_iter((0..NODES).map(|node| (id(node), self.report(node))));
         let (image, now) = (self.metadata.latest().clone(), Uptime(self.now));
         self.judge.tick(&reports, &image, now);
+        for outlook in &mut self.outlooks {
+            outlook.tick(&reports, &image, now);
+        }
         if let Some(verdict) = self.judge.verdict(&image, now) {
             self.metadata.decide(&verdict).unwrap();
             self.convictions += self.slow_nodes().len();

@@ -2,6 +2,8 @@
 
 use klamm_harness::rng::Rng;
 
+use super::cluster::STEP_MS;
+
 /// A healthy machine stalls for up to this long.
 const STALL_MS_MAX: usize = 700;
 /// About every half minute.
@@ -12,6 +14,8 @@ const STEPS_BETWEEN_STALLS: usize = 3_000;
 pub enum Sickness {
     SlowSyncs(i64),
     SlowLinks(i64),
+    /// Lost packets stall its links about once a second.
+    LossyLinks(i64),
     Starved(i64),
     /// Records wait in its mailboxes, which no other measurement shows.
     Backlog(i64),
@@ -23,6 +27,8 @@ pub struct Machine {
     /// Between 200 and 400 MB/s.
     bytes_per_ms: f64,
     queued_until: f64,
+    /// How much longer its links wait for a lost packet.
+    link_stall_ms: i64,
 }
 
 impl Machine {
@@ -32,6 +38,7 @@ impl Machine {
             written_bytes: 0,
             bytes_per_ms: (200_000 + random.below(200_000)) as f64,
             queued_until: 0.0,
+            link_stall_ms: 0,
         }
     }
 
@@ -40,6 +47,10 @@ impl Machine {
         if random.one_in(STEPS_BETWEEN_STALLS) {
             self.queued_until += random.below(STALL_MS_MAX) as f64;
         }
+        self.link_stall_ms = match self.sickness {
+            Some(Sickness::LossyLinks(delay_ms)) if random.one_in(100) => delay_ms,
+            _ => (self.link_stall_ms - STEP_MS).max(0),
+        };
     }
 
     /// Returns how long it takes until the bytes are synced.
@@ -72,7 +83,7 @@ impl Machine {
     pub fn link_ms(&self) -> i64 {
         match self.sickness {
             Some(Sickness::SlowLinks(delay_ms)) => delay_ms,
-            _ => 1,
+            _ => 1 + self.link_stall_ms,
         }
     }
 }

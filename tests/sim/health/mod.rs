@@ -3,10 +3,11 @@
 
 mod cluster;
 mod machine;
+mod outlook;
 
 use std::ops::Range;
 
-use klamm::engine::health::Cause;
+use klamm::engine::health::{Cause, TICK_MS};
 use klamm_harness::env_number;
 
 use crate::NODES;
@@ -61,6 +62,55 @@ fn a_sick_node_is_left_out_within_seconds_and_returns_when_it_is_well() {
             assert_eq!(cluster.duties_of(node), (2, 6), "{case}");
         }
         assert_eq!(cluster.convictions, 3, "seed {seed}");
+    }
+}
+
+#[test]
+fn a_node_expects_its_verdict_in_time_to_hand_over_what_it_has_acknowledged() {
+    for seed in seeds() {
+        let mut cluster = warm_cluster(seed);
+        let (node, sickness, _) = random_sickness(&mut cluster);
+        for sickness in [
+            sickness,
+            Sickness::SlowLinks(400),
+            Sickness::LossyLinks(300),
+        ] {
+            cluster.machines[node].sickness = Some(sickness);
+            let is_found = (0..MINUTE / TICK_MS).any(|_| {
+                cluster.run(TICK_MS);
+                !cluster.slow_nodes().is_empty()
+            });
+            let needed_ms = TICK_MS + cluster.machines[node].link_ms();
+            let case = format!("seed {seed}, {sickness:?}");
+            assert!(is_found, "{case}");
+            assert!(cluster.forewarning_ms(node) >= needed_ms, "{case}");
+            cluster.machines[node].sickness = None;
+            cluster.run(MINUTE);
+        }
+    }
+}
+
+#[test]
+fn a_node_that_loses_packets_is_left_out_unless_all_do() {
+    for seed in seeds() {
+        let mut cluster = warm_cluster(seed);
+        let (node, sickness) = (cluster.random.below(NODES), Sickness::LossyLinks(300));
+        cluster.machines[node].sickness = Some(sickness);
+        cluster.run(40 * SECOND);
+        assert_eq!(
+            cluster.slow_nodes(),
+            [(node, Cause::Network)],
+            "seed {seed}"
+        );
+        cluster.machines[node].sickness = None;
+        cluster.run(40 * SECOND);
+        assert_eq!(cluster.duties_of(node), (2, 6), "seed {seed}");
+
+        for machine in &mut cluster.machines {
+            machine.sickness = Some(sickness);
+        }
+        cluster.run(MINUTE);
+        assert_eq!(cluster.convictions, 1, "seed {seed}");
     }
 }
 
