@@ -11,11 +11,12 @@
 //! - [`identify`] follows their inodes.
 //! - [`replacement`] and [`copies`] compare the content of the rest, and [`start`] makes new cursors.
 //! - [`namesakes`] finds the logs that are only named like rotations.
-//! - [`read`] reads them in order, up to their [`padding`].
+//! - [`read`] reads them in order, up to their [`padding`], after a first [`glimpse`].
 //! - [`problems`] decides when to report one that can't be read.
 
 mod candidate;
 mod copies;
+mod glimpse;
 mod identify;
 mod listing;
 mod namesakes;
@@ -31,7 +32,7 @@ use std::time::Duration;
 
 use klamm_connect::{Result, Text};
 
-use super::content::{Content, changed};
+use super::content::{Content, Mark, changed};
 use super::cursor::Cursor;
 use super::disk::{Disk, Identity, Stat};
 use super::lines::Format;
@@ -123,6 +124,8 @@ struct Followed {
     state: State,
     stat: Stat,
     padding: Option<Padding>,
+    /// Where the file ended before the last listing, while none of it has been read.
+    glimpse: Option<Mark>,
     /// When the file was last seen to change.
     changed_at: Duration,
     /// When it is read next.
@@ -200,6 +203,9 @@ impl Tail {
         self.problems.begin_scan(now);
         let mut undecided = self.identify();
         if !undecided.is_empty() {
+            undecided = self.identify();
+        }
+        if self.take_glimpses() {
             undecided = self.identify();
         }
         self.problems.check()?;
@@ -358,6 +364,7 @@ impl Followed {
             cursor,
             changed_at: Duration::ZERO,
             padding: None,
+            glimpse: None,
             due_at: None,
             next_origin: None,
             absences: 0,

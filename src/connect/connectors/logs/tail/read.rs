@@ -35,6 +35,8 @@ enum Progress {
     /// The file has been read as far as it can be for now.
     End(Vec<Text>),
     Truncated,
+    /// The file was truncated before its first read.
+    Refilled,
     Refused(Error),
 }
 
@@ -99,7 +101,9 @@ impl Tail {
                     entries
                 }
                 Some(Progress::Refused(error)) if output.entries.is_empty() => return Err(error),
-                Some(Progress::Refused(_) | Progress::Truncated) | None => continue,
+                Some(Progress::Refused(_) | Progress::Truncated | Progress::Refilled) | None => {
+                    continue;
+                }
             };
             let file = &self.files[&id];
             bytes += file.cursor.position.saturating_sub(position);
@@ -132,7 +136,7 @@ impl Tail {
         let file = self.file_mut(id);
         let Followed { cursor, stat, .. } = &file;
         let is_unmodified = (cursor.size, cursor.modified) == (stat.size, stat.modified);
-        if !file.is_readable() {
+        if !file.is_readable() || file.needs_glimpse() {
             return None;
         }
         // A file that was empty at the last scan waits for the next, which has the previous file read to its end first.
@@ -178,6 +182,7 @@ impl Tail {
         }
         let file = &self.files[&id];
         let (mark, in_long_line) = (file.cursor.mark(), file.cursor.in_long_line);
+        let glimpse = file.glimpse.filter(|_| file.is_unread_original());
         let start = Mark::covered(mark.position);
         let from = mark.position - start as u64;
         let available = match content.is_compressed() {
@@ -193,6 +198,12 @@ impl Tail {
                 bytes.len() >= start && Mark::new(mark.position, &head, &bytes[..start]) == mark;
             if !is_intact {
                 return Ok(Progress::Truncated);
+            }
+            if let Some(glimpse) = glimpse {
+                if !content.contains(&glimpse)? {
+                    self.file_mut(id).glimpse = None;
+                    return Ok(Progress::Refilled);
+                }
             }
             let (is_at_end, charset) = (bytes.len() < len, charset.of_file(&head));
             if is_at_end && content.is_compressed() {

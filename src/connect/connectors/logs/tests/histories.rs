@@ -155,8 +155,9 @@ impl History {
             ["doomed", _] => arrived.doomed.insert(line.into()),
             [name, number, filler] if name == log.path && filler.starts_with('x') => {
                 let number = number.parse().unwrap();
-                // A file that is copied, truncated and refilled between a scan and its first read looks untouched.
-                if number != log.committed && !(self.was_racing && log.copies) {
+                // If a scan has seen only a file's banner, a rotation before the next read can't be noticed.
+                let may_be_early = self.was_racing && log.copies && log.banner_lines > 0;
+                if number != log.committed && !may_be_early {
                     return Err(format!(
                         "{path}: line {number} instead of {}",
                         log.committed
