@@ -164,7 +164,8 @@ impl PreVote<'_> {
     }
 
     async fn decide(&self) -> PreVoteOutcome {
-        // async-raft's timeout goes on while it writes, and the leader's messages wait.
+        // While async-raft writes to a slow disk, its election timeout keeps running and the leader's messages wait in
+        // its queue. So the timeout alone doesn't show that the leader is gone.
         let patience = &self.client.storage.patience;
         if patience.is_voting() || self.leader_contact.is_recent(Duration::ZERO) {
             return PreVoteOutcome::Lost;

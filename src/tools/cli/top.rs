@@ -9,7 +9,7 @@ use klamm_client::Admin;
 use klamm_inspect::brokers::{self, Missing};
 use klamm_inspect::groups::{self, Group};
 use klamm_inspect::usage::{Rates, Usage};
-use klamm_model::{BrokerId, Operation, Resource, plural};
+use klamm_model::{BrokerId, plural};
 use klamm_protocol::describe_cluster;
 use klamm_protocol::inspect_actors::{self, InspectedActor};
 
@@ -62,9 +62,7 @@ pub async fn run(args: Args) -> Result<(), CliError> {
 
 async fn show(args: &Args) -> Result<(), CliError> {
     let (admin, mut out) = (args.bootstrap.admin().await?, Stdout::open()?);
-    // Asking without the right would be logged as a denial.
-    let denied = (args.bootstrap).is_denied(&admin, Operation::Describe, Resource::CLUSTER);
-    let has_actors = !denied.await;
+    let has_actors = args.bootstrap.may_describe_cluster(&admin).await;
     let mut ticks = interval(args.interval.max(Duration::from_millis(100)));
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {

@@ -55,6 +55,11 @@ impl Bootstrap {
         self.profile().is_ok_and(authenticates) && answer.await.is_ok_and(|it| !it.allowed)
     }
 
+    /// Whether to ask about the cluster. Asking without the right would be logged as a denial.
+    pub async fn may_describe_cluster(&self, admin: &Admin) -> bool {
+        !(self.is_denied(admin, Operation::Describe, Resource::CLUSTER)).await
+    }
+
     pub fn addresses(&self) -> Result<&str, CliError> {
         let of_profile = self.profile()?.bootstrap.as_deref();
         Ok(self

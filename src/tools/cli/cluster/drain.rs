@@ -1,6 +1,8 @@
 //! `klamm cluster drain`: moves all replicas of a broker to other brokers. It succeeds only when the
 //! metadata show no replica on the broker, so a script may remove the machine then.
 
+use std::collections::BTreeSet;
+
 use klamm_admin::patience::patiently;
 use klamm_admin::placement::{Brokers, Placement};
 use klamm_admin::{AdminError, brokers, drain};
@@ -56,7 +58,10 @@ pub async fn plan(
     broker: BrokerId,
 ) -> Result<(Brokers, Vec<Placement>), AdminError> {
     let mut others = patiently(|| brokers::active(admin)).await?;
-    let slow = slow_brokers(bootstrap, admin, &Vec::from_iter(others.keys().copied())).await;
+    let slow = match bootstrap.may_describe_cluster(admin).await {
+        true => slow_brokers(admin, &Vec::from_iter(others.keys().copied())).await,
+        false => BTreeSet::new(),
+    };
     others.remove(&broker);
     let others = without_cordoned(bootstrap, admin, others).await;
     let mut quick = others.clone();

@@ -5,11 +5,10 @@ use std::collections::BTreeSet;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use crate::connection::Bootstrap;
 use crate::output::{Table, Text, or_dash};
 use klamm_admin::brokers::BROKER_TIMEOUT;
 use klamm_client::Admin;
-use klamm_model::{BrokerId, Operation, Resource};
+use klamm_model::BrokerId;
 use klamm_protocol::describe_integrity::{Finding, SLOW};
 
 /// Brokers that don't answer, or run a release before 0.4.0, are left out.
@@ -24,19 +23,8 @@ pub async fn gather(admin: &Admin, brokers: &[BrokerId]) -> Vec<Finding> {
     findings
 }
 
-/// The brokers that one of these knows to be slow. It is empty if the user may not ask.
-pub async fn slow_brokers(
-    bootstrap: &Bootstrap,
-    admin: &Admin,
-    asked: &[BrokerId],
-) -> BTreeSet<BrokerId> {
-    // Asking without the right would be logged as a denial.
-    if bootstrap
-        .is_denied(admin, Operation::Describe, Resource::CLUSTER)
-        .await
-    {
-        return BTreeSet::new();
-    }
+/// The brokers that any of the asked brokers knows to be slow.
+pub async fn slow_brokers(admin: &Admin, asked: &[BrokerId]) -> BTreeSet<BrokerId> {
     let findings = gather(admin, asked).await.into_iter();
     BTreeSet::from_iter(
         findings.filter_map(|finding| (finding.kind == SLOW).then_some(finding.broker_id)),

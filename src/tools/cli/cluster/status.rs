@@ -12,7 +12,6 @@ use crate::error::CliError;
 use crate::output::{Output, Table, Text, age, counted, or_dash, partitions};
 use klamm_admin::brokers::BROKER_TIMEOUT;
 use klamm_client::{ClientError, PartitionMetadata};
-use klamm_model::{Operation, Resource};
 use klamm_protocol::describe_integrity::{
     DAMAGED, DIVERGED, Finding, LEADERLESS, NO_BUCKET, SLOW, UNCHECKED,
 };
@@ -155,11 +154,7 @@ async fn gather(bootstrap: &Bootstrap) -> Result<Shown, CliError> {
     let answering = cluster.brokers.iter().filter(|it| it.process_id != 0);
     let answering = Vec::from_iter(answering.map(|it| it.broker_id));
     let mut findings = Vec::new();
-    // Asking without the right would be logged as a denial.
-    if !bootstrap
-        .is_denied(&admin, Operation::Describe, Resource::CLUSTER)
-        .await
-    {
+    if bootstrap.may_describe_cluster(&admin).await {
         remove_offline_leaders(&admin, &answering, &mut topics).await;
         findings = findings::gather(&admin, &answering).await;
     }

@@ -11,7 +11,6 @@ use crate::cluster::quorum;
 use crate::output::{joined, warn};
 use klamm_admin::brokers::BROKER_TIMEOUT;
 use klamm_client::{Client, ClientError, PartitionMetadata};
-use klamm_model::{Operation, Resource};
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// A fail-over takes less.
@@ -68,13 +67,11 @@ async fn causes(args: &Args, client: &Client) -> Result<Vec<String>, ClientError
             broker.broker_id, broker.host, broker.port
         ));
     }
-    let answering = brokers.iter().filter(|broker| broker.process_id != 0);
-    let answering = Vec::from_iter(answering.map(|broker| broker.broker_id));
-    let slow = slow_brokers(&args.bootstrap, &admin, &answering).await;
-    causes.extend(slow.iter().map(|id| format!("broker {id} is slow")));
-    // Asking without the right would be logged as a denial.
-    let (describe, cluster) = (Operation::Describe, Resource::CLUSTER);
-    if !args.bootstrap.is_denied(&admin, describe, cluster).await {
+    if args.bootstrap.may_describe_cluster(&admin).await {
+        let answering = brokers.iter().filter(|broker| broker.process_id != 0);
+        let answering = Vec::from_iter(answering.map(|broker| broker.broker_id));
+        let slow = slow_brokers(&admin, &answering).await;
+        causes.extend(slow.iter().map(|id| format!("broker {id} is slow")));
         match quorum::confirmed(&admin).await {
             Ok(_) | Err(quorum::NoQuorum::Denied) => {}
             Err(cause) => causes.push(cause.to_string()),
