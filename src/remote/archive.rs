@@ -111,17 +111,18 @@ impl Archive {
         }
     }
 
-    /// Writes a new marker, and returns its number.
-    pub async fn write_marker(&self, cluster: &ClusterId) -> Result<u64> {
+    /// The number for a new marker.
+    pub fn new_marker() -> u64 {
+        random()
+    }
+
+    /// Writes a marker. Writing it again does no harm.
+    pub async fn write_marker(&self, cluster: &ClusterId, marker: u64) -> Result<()> {
         self.bucket.create_private(&cluster.0).await?;
-        let (marker, text) = (
-            random(),
-            "The brokers of this Klamm cluster recognise their bucket by this object.\n",
-        );
+        let text = "The brokers of this Klamm cluster recognise their bucket by this object.\n";
         self.bucket
             .put(&format!("{cluster}/{}", marker_name(marker)), text.into())
-            .await?;
-        Ok(marker)
+            .await
     }
 
     /// The claims in a cluster's folder. It fails unless the marker is there.

@@ -14,7 +14,7 @@ use klamm_engine::metadata::remote::RemoteCommand;
 use klamm_engine::tier::{Claim, Standing};
 use klamm_model::{ErrorCode, Refusal, lock};
 use klamm_protocol::peer::Kind;
-use klamm_remote::BucketError;
+use klamm_remote::{Archive, BucketError};
 
 /// Asks what the homes in the bucket say about a node.
 #[derive(Clone, Serialize, Deserialize)]
@@ -114,19 +114,15 @@ impl Tiers {
                 return self.check_bucket().await.map(|_| marker);
             }
         }
-        if let Some(marker) = written.get() {
-            return Ok(marker);
-        }
-        let marker = match archive.write_marker(cluster).await {
-            Err(error) if archive.homes(cluster).await.is_ok() => {
-                return Err(TierError::ReadOnly(format!(
-                    "{error}; with read-only credentials, the node can only restore"
-                )));
-            }
-            written => written?,
-        };
+        // The number is kept first, since a write that fails may still have arrived.
+        let marker = written.get().unwrap_or_else(Archive::new_marker);
         written.set(Some(marker));
-        Ok(marker)
+        match archive.write_marker(cluster, marker).await {
+            Err(error) if archive.homes(cluster).await.is_ok() => Err(TierError::ReadOnly(
+                format!("{error}; with read-only credentials, the node can only restore"),
+            )),
+            outcome => Ok(outcome.map(|()| marker)?),
+        }
     }
 
     pub(super) async fn withdraw(&self, objection: Option<Claim>) -> Result<()> {
