@@ -82,10 +82,14 @@ impl Bucket {
             !self.store.has_delayed_requests()
         })
         .await;
-        // Earlier restore points keep their objects. The command fails while the nodes still report errors of the store.
-        let back_up = format!("backup erase --execute --bootstrap {}", cluster.bootstrap());
-        retry(async || self.run(&back_up)).await;
-        let partitions = retry(async || self.check_folders(client).await).await;
+        // Earlier restore points keep their objects. The erasure fails while the nodes still report errors of the store, and
+        // a connector that stores its offsets afterwards makes it necessary again.
+        let erase = format!("backup erase --execute --bootstrap {}", cluster.bootstrap());
+        let partitions = retry(async || {
+            self.run(&erase)?;
+            self.check_folders(client).await
+        })
+        .await;
         let verified = self.run("backup verify").unwrap();
         for topic in TIERED {
             let own = partitions.iter().filter(|it| it.topic == topic);
@@ -112,13 +116,16 @@ impl Bucket {
         }
         for (folder, objects) in folders {
             let is_tidy = match (&*folder, partitions.get(&folder)) {
-                // A node deletes its old claims only when it uploads again.
-                ("", _) => objects.keys().all(|name| {
-                    [".marker", ".claim", ".home"]
-                        .iter()
-                        .any(|suffix| name.ends_with(suffix))
-                }),
-                ("points", _) => true,
+                ("", _) => {
+                    let count =
+                        |suffix| objects.keys().filter(|name| name.ends_with(suffix)).count();
+                    // A node that is killed while the first nodes register leaves its marker. A node deletes its old
+                    // claims only when it uploads again.
+                    (1..=NODES.len()).contains(&count(".marker"))
+                        && count(".marker") + count(".claim") + count(".home") == objects.len()
+                }
+                // The point that the erasure has taken, and one that may follow it.
+                ("points", _) => objects.len() <= 2,
                 // The last snapshot, and the one before it.
                 ("metadata", _) => objects.len() <= 2,
                 (_, partition) => partition.is_some_and(|it| has_only(it, &objects)),
