@@ -94,6 +94,8 @@ impl Directory {
 pub struct Partitions {
     directory: Arc<ArcSwap<Directory>>,
     changed: Arc<watch::Sender<()>>,
+    /// The version of the metadata that the directory agrees with.
+    version: Arc<watch::Sender<u64>>,
     traffic: Arc<NodeTraffic>,
 }
 
@@ -102,6 +104,7 @@ impl Default for Partitions {
         Partitions {
             directory: Arc::default(),
             changed: Arc::new(watch::Sender::new(())),
+            version: Arc::default(),
             traffic: Arc::default(),
         }
     }
@@ -121,6 +124,17 @@ impl Partitions {
     pub(crate) fn publish(&self, directory: Directory) {
         self.directory.store(Arc::new(directory));
         self.changed.send_replace(());
+    }
+
+    /// The directory has been published for this version of the metadata.
+    pub(crate) fn reach(&self, version: u64) {
+        self.version.send_replace(version);
+    }
+
+    /// Waits until the directory has the topics' configs as of this version of the metadata.
+    pub async fn reached(&self, version: u64) {
+        let mut versions = self.version.subscribe();
+        let _ = versions.wait_for(|reached| *reached >= version).await;
     }
 
     /// A leader has started or gone offline.

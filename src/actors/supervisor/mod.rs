@@ -133,6 +133,7 @@ impl Supervisor {
             let effect = self.core.take_over(id, found);
             self.carry_out(effect, None, context);
         }
+        self.resources.partitions.reach(image.version());
     }
 
     /// `log` is for [`Effect::Start`].

@@ -1,7 +1,7 @@
 //! AlterConfigs: replaces all configs of a topic, broker or group.
 
 use super::config_resources::{Configs, ResourceChange, change, check_configs};
-use crate::{Cluster, Session, invalid, with_error};
+use crate::{ApiContext, Session, invalid, with_error};
 use klamm_engine::metadata::alter_configs::{ConfigChange, NewTopicConfigs};
 use klamm_engine::metadata::broker_configs::NewBrokerConfigs;
 use klamm_engine::metadata::change::{Change, Decided, Intent};
@@ -11,14 +11,14 @@ use klamm_protocol::alter_configs::{
 };
 use klamm_protocol::list_config_resources::RESOURCE_BROKER_LOGGER;
 
-pub async fn answer(cluster: &Cluster, request: Request, session: &Session) -> Response {
+pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
     let intent = Intent::from_flag(request.validate_only);
     let changes = request.resources.iter().map(|resource| ResourceChange {
         resource_type: resource.resource_type,
         name: &resource.resource_name,
         configs: configs(resource),
     });
-    let decided = change(cluster, session, intent, changes.collect()).await;
+    let decided = change(context, session, intent, changes.collect()).await;
     let results = request.resources.iter().zip(decided);
     Response {
         responses: results

@@ -1,9 +1,10 @@
 //! The common part of AlterConfigs and IncrementalAlterConfigs, and the rights on configs.
 
 use std::collections::HashSet;
+use std::time::Duration;
 
 use super::loggers;
-use crate::{Cluster, Session, change_valid, invalid};
+use crate::{ApiContext, Cluster, Session, change_valid, invalid};
 use klamm_engine::metadata::alter_configs::ConfigChange;
 use klamm_engine::metadata::change::{Change, Decided, Intent};
 use klamm_engine::metadata::client_metrics::{SUBSCRIPTION_KEYS, SubscriptionChanges};
@@ -17,6 +18,8 @@ use klamm_protocol::list_config_resources::{
 
 /// The resource name for all brokers together.
 pub const ALL_BROKERS: &str = "";
+/// How long the answer waits for this node's replicas to get the new configs.
+const EFFECT_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// The requested change of a resource.
 pub struct ResourceChange<'a, C> {
@@ -42,14 +45,14 @@ enum Outcome {
     Known(Result<(), Refusal>),
 }
 
-/// Changes each resource separately, and returns the results in order.
+/// Changes each resource separately, and returns the results in order. The next request to this node finds them in effect.
 pub async fn change<C: Configs>(
-    cluster: &Cluster,
+    context: &ApiContext,
     session: &Session,
     intent: Intent,
     resources: Vec<ResourceChange<'_, C>>,
 ) -> Vec<Decided> {
-    let mut seen = HashSet::new();
+    let (cluster, mut seen) = (&context.cluster, HashSet::new());
     let names = resources.iter().map(|it| (it.resource_type, it.name));
     let repeated: HashSet<_> = names.filter(|resource| !seen.insert(*resource)).collect();
     let (mut topics, mut brokers, mut groups) = (Vec::new(), Vec::new(), Vec::new());
@@ -111,6 +114,8 @@ pub async fn change<C: Configs>(
         Change::AlterMetricsSubscriptions,
     )
     .await;
+    let in_effect = (context.replicas.partitions).reached(cluster.image().version());
+    let _ = tokio::time::timeout(EFFECT_WAIT_MAX, in_effect).await;
     let [mut topics, mut brokers, mut groups, mut subscriptions] =
         [topics, brokers, groups, subscriptions].map(Vec::into_iter);
     let decided = outcomes.into_iter().map(|outcome| {
