@@ -1,9 +1,11 @@
 //! [`TaskActor`]: supervises one task. It starts the task's thread, restarts it after a failure, and stops it.
 
 use std::future::pending;
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use rustix::io::Errno;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
@@ -90,7 +92,7 @@ impl TaskActor {
         loop {
             let began = Instant::now();
             let cause = match self.attempt(order, last_failure.take()).await {
-                Err(error) if error.kind() == ErrorKind::Retriable => error.to_string(),
+                Err(error) if may_pass(&error) => error.to_string(),
                 ended => return ended,
             };
             if began.elapsed() >= HEALTHY_RUN {
@@ -302,7 +304,30 @@ impl Observer for Progress {
     }
 }
 
+/// Whether a restart may cure it. Any step of any connector can meet a lack of descriptors or memory, and its error keeps only
+/// the text.
+fn may_pass(error: &Error) -> bool {
+    let message = error.to_string();
+    let is_cause = |errno: &Errno| message.contains(&io::Error::from(*errno).to_string());
+    let lacks_resources = [Errno::MFILE, Errno::NFILE, Errno::NOMEM]
+        .iter()
+        .any(is_cause);
+    error.kind() == ErrorKind::Retriable || lacks_resources
+}
+
 /// A message may quote records or the answers of other systems, which must not forge lines of the log.
 fn one_line(message: &str) -> String {
     message.replace(char::is_control, " ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_task_restarts_after_a_lack_of_descriptors() {
+        let failure = |errno| Error::fatal(format!("can't write: {}", io::Error::from(errno)));
+        assert!(may_pass(&failure(Errno::MFILE)));
+        assert!(!may_pass(&failure(Errno::ACCESS)));
+    }
 }
