@@ -113,7 +113,7 @@ impl<'a> Lexer<'a> {
                 Some(b' ' | b'\t' | b'\r' | b'\n' | 0x0b | 0x0c) => self.position += 1,
                 Some(b'/') if bytes.get(self.position + 1) == Some(&b'/') => {
                     let rest = &bytes[self.position..];
-                    let length = rest.iter().position(|&byte| byte == b'\n');
+                    let length = rest.iter().position(|byte| matches!(byte, b'\n' | b'\r'));
                     self.position += length.unwrap_or(rest.len());
                 }
                 Some(b'/') if bytes.get(self.position + 1) == Some(&b'*') => {

@@ -24,6 +24,14 @@ fn a_printed_schema_has_the_same_descriptor() {
     }
 }
 
+#[test]
+fn a_comment_ends_with_any_kind_of_line_end() {
+    for end in ["\n", "\r\n", "\r"] {
+        let text = ["// Orders", "syntax = \"proto3\";", "message Order {}"].join(end);
+        assert!(parse(&text).text().contains("message Order"), "{end:?}");
+    }
+}
+
 /// With nested messages in the order of their names: the text has groups behind the fields.
 fn descriptor(schema: &ProtobufSchema) -> FileDescriptorProto {
     fn sort(messages: &mut [DescriptorProto]) {
