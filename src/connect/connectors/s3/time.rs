@@ -72,7 +72,9 @@ impl Extractor {
                 let time = match (logical_type(record, name), value.as_i64(), value.as_str()) {
                     (Some(logical), Some(number), _) => millis(logical, Scalar::Integer(number)),
                     (Some(logical), _, Some(text)) => millis(logical, Scalar::String(text)),
-                    _ => time_in(value),
+                    _ => time_in(value)
+                        .map(|ms| plausible(name, value, ms))
+                        .transpose()?,
                 };
                 time.ok_or_else(|| {
                     Error::data(format!(
@@ -83,6 +85,24 @@ impl Extractor {
             }
         }
     }
+}
+
+/// A plain number has no unit. As milliseconds, today's seconds would be in January 1970, and its microseconds after the year 50,000.
+fn plausible(field: &str, value: &Value, ms: i64) -> Result<i64> {
+    let is_plain = match value {
+        Value::String(text) => text.parse::<i64>().is_ok(),
+        value => !matches!(value, Value::Timestamp(_) | Value::Date(_)),
+    };
+    let unit = match ms {
+        100_000_000..10_000_000_000 if is_plain => "seconds",
+        100_000_000_000_000..100_000_000_000_000_000 if is_plain => "microseconds",
+        100_000_000_000_000_000.. if is_plain => "nanoseconds",
+        _ => return Ok(ms),
+    };
+    Err(Error::data(format!(
+        "the field {field:?} is {ms}, which looks like {unit} instead of milliseconds; make it a time with the transform \
+         TimestampConverter, with target.type=Timestamp and unix.precision={unit}"
+    )))
 }
 
 fn logical_type(record: &Record, name: &str) -> Option<Logical> {

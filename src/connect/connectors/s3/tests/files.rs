@@ -100,7 +100,12 @@ async fn directories_by_time() {
         (format!("{by_time}='it''s%Y'"), 0_i64.into(), "it's%Y"),
     ];
     for (changes, time, directory) in cases {
-        let times = [time, "soon".into(), i64::MAX.into()];
+        let times = [
+            time,
+            "soon".into(),
+            i64::MAX.into(),
+            1_767_225_600_i64.into(),
+        ];
         let records = records(times.map(|time| object([("timestamp", time)])));
         let (bucket, reports) = write(
             &format!("{changes} timestamp.extractor=RecordField"),
@@ -111,7 +116,11 @@ async fn directories_by_time() {
             bucket.paths().await,
             [format!("topics/t/{directory}/t+0+0000000000.json")]
         );
-        reports.assert_rejected(&[(1, "ISO 8601"), (2, "milliseconds")]);
+        reports.assert_rejected(&[
+            (1, "ISO 8601"),
+            (2, "milliseconds"),
+            (3, "looks like seconds"),
+        ]);
     }
 }
 
