@@ -59,6 +59,9 @@ impl OAuth {
         if settings.text("oauth2.client.auth.mode") == "url" {
             form.extend_pairs([("client_id", id), ("client_secret", secret)]);
         } else {
+            // RFC 6749, section 2.3.1.
+            let [id, secret] = [id, secret]
+                .map(|text| String::from_iter(form_urlencoded::byte_serialize(text.as_bytes())));
             let login = BASE64_STANDARD.encode(format!("{id}:{secret}"));
             request = request.header(AUTHORIZATION, format!("Basic {login}"));
         }

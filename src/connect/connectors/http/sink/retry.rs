@@ -80,8 +80,15 @@ impl Policy {
                     .max(retry_after(response, now).unwrap_or_default()),
             ),
             // A task that starts again reads a renewed token from its placeholder.
-            401 if says_expired(response) && !self.refused.contains(401) => Outcome::Unavailable,
+            401 if mentions(response, b"expired") && !self.refused.contains(401) => {
+                Outcome::Unavailable
+            }
             status if self.refused.contains(status) => Outcome::Refused,
+            // The server may still be working on an earlier attempt with this Idempotency-Key.
+            409 if may_retry && (retries > 0 || mentions(response, b"idempoten")) => {
+                Outcome::RetryAfter(self.backoff(retries))
+            }
+            409 if mentions(response, b"idempoten") => Outcome::Unavailable,
             ..400 | 401 | 403 | 405 | 407 => Outcome::Misconfigured,
             404 | 410 if !self.has_record_urls => Outcome::Misconfigured,
             status @ 400..500 if !TRANSIENT.contains(&status) => Outcome::Refused,
@@ -126,13 +133,13 @@ fn parse_range(text: &str) -> Option<RangeInclusive<u16>> {
     (!range.is_empty()).then_some(range)
 }
 
-fn says_expired(response: &Response<Bytes>) -> bool {
+fn mentions(response: &Response<Bytes>, word: &[u8]) -> bool {
     let challenge = response
         .headers()
         .get(WWW_AUTHENTICATE)
         .map(|it| it.as_bytes());
     let mut texts = challenge.into_iter().chain([&response.body()[..]]);
-    texts.any(|text| memchr::memmem::find(&text.to_ascii_lowercase(), b"expired").is_some())
+    texts.any(|text| memchr::memmem::find(&text.to_ascii_lowercase(), word).is_some())
 }
 
 /// The header has seconds or a date.
@@ -194,6 +201,14 @@ mod tests {
             judge("retry.on.status.codes=502-504", 500, "", 0),
             Unavailable
         );
+    }
+
+    #[test]
+    fn a_conflict_with_an_earlier_attempt_is_retried() {
+        assert_eq!(judge("", 409, "", 0), Refused);
+        assert!(matches!(judge("", 409, "", 1), RetryAfter(_)));
+        assert_eq!(judge("", 409, "", 10), Refused);
+        assert_eq!(judge("refuse.on.status.codes=409", 409, "", 1), Refused);
     }
 
     #[test]

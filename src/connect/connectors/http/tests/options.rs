@@ -28,7 +28,7 @@ async fn a_token_is_reused_until_it_expires_or_is_refused() {
         server.headers("authorization"),
         [1, 2, 2, 3].map(|it| format!("Bearer t{it}"))
     );
-    assert_eq!(issuer.headers("authorization"), ["Basic YTpiJg=="; 4]);
+    assert_eq!(issuer.headers("authorization"), ["Basic YTpiJTI2"; 4]);
     server.reports.assert_rejected(&[(2, "for [hidden]")]);
 
     let keys = format!("{keys}\noauth2.client.auth.mode=url");
