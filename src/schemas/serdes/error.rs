@@ -3,6 +3,8 @@
 use klamm_rest::RestError;
 use klamm_schema::{SchemaError, SchemaIdentifier};
 
+use crate::incompatibility::in_words;
+
 /// Why a schema isn't available, or a record can't be decoded.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -14,7 +16,7 @@ pub enum SerdesError {
     #[error("{0}: {1}")]
     Http(String, String),
     /// The registry refused the request with this error code, such as 40401, and this message.
-    #[error("{1} ({0})")]
+    #[error("{words} ({code})", words = in_words(.1), code = .0)]
     Refused(u32, String),
     /// The registry refused a request from which the "password" or "token" was withheld for lack of TLS.
     #[error("{0}. The {1} wasn't sent, because the registry's address doesn't begin with https://")]

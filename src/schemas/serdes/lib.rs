@@ -21,6 +21,7 @@
 
 mod codec;
 mod error;
+mod incompatibility;
 mod latest;
 mod plain;
 mod registry;

@@ -103,6 +103,17 @@ pub struct Compatibility {
     pub messages: Vec<String>,
 }
 
+impl Compatibility {
+    /// The messages as sentences, without those that only repeat the context.
+    pub fn reasons(&self) -> Vec<&str> {
+        let reasons = self
+            .messages
+            .iter()
+            .map(|message| crate::incompatibility::reasons(message));
+        reasons.flatten().collect()
+    }
+}
+
 impl From<Endpoint> for RegistryClient {
     fn from(endpoint: Endpoint) -> RegistryClient {
         RegistryClient {
@@ -237,6 +248,29 @@ impl RegistryClient {
             true => Err(SerdesError::UnknownSubject(subject.to_owned())),
             false => Ok(verdict),
         }
+    }
+
+    /// What a new version of the subject must be compatible with, such as `BACKWARD`.
+    pub async fn compatibility(&self, subject: &str) -> Result<String, SerdesError> {
+        #[derive(Deserialize)]
+        #[serde(rename_all = "camelCase")]
+        struct Config {
+            compatibility_level: String,
+        }
+        let request = Request::get(&["config", subject], "defaultToGlobal=true");
+        Ok(self
+            .send(request)
+            .await?
+            .json::<Config>()?
+            .compatibility_level)
+    }
+
+    /// Sets the subject's compatibility level. The subject needn't exist yet.
+    pub async fn set_compatibility(&self, subject: &str, level: &str) -> Result<(), SerdesError> {
+        let body = serde_json::json!({ "compatibility": level });
+        let request =
+            Request::new(klamm_rest::Method::PUT, &["config", subject], "").with_body(body);
+        Ok(self.send(request).await?.success()?)
     }
 
     /// Deletes a version, or all, and returns their numbers. Records can still be decoded with them.

@@ -15,6 +15,16 @@ use super::output::{Output, Table, named, print, print_document};
 use super::profile::read_text;
 pub use klamm_command::registry::RegistryAddress;
 
+const LEVELS: [&str; 7] = [
+    "NONE",
+    "BACKWARD",
+    "BACKWARD_TRANSITIVE",
+    "FORWARD",
+    "FORWARD_TRANSITIVE",
+    "FULL",
+    "FULL_TRANSITIVE",
+];
+
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
     /// List the latest schema of each subject
@@ -26,6 +36,8 @@ pub enum Command {
     Register(SchemaFile),
     /// Check whether a schema is compatible with a subject
     Check(SchemaFile),
+    /// Show or set what a subject's new versions must be compatible with
+    Compatibility(Compatibility),
     /// Delete a subject or one of its versions
     #[command(visible_alias = "rm")]
     Delete(Delete),
@@ -79,6 +91,17 @@ pub struct SchemaFile {
     /// type, or the URL in $ref. The subject defaults to NAME, and the version to the latest
     #[arg(long = "reference", value_name = "NAME[=SUBJECT][:VERSION]", value_parser = reference::parse)]
     references: Vec<SchemaReference>,
+    #[command(flatten)]
+    registry: Target,
+}
+
+#[derive(Debug, clap::Args)]
+pub struct Compatibility {
+    /// The subject's name
+    subject: String,
+    /// The new level
+    #[arg(ignore_case = true, value_parser = LEVELS)]
+    level: Option<String>,
     #[command(flatten)]
     registry: Target,
 }
@@ -138,6 +161,7 @@ pub async fn run(command: Command) -> Result<(), CliError> {
         }
         Command::Register(args) => register(&args).await,
         Command::Check(args) => check(&args).await,
+        Command::Compatibility(args) => compatibility(&args).await,
         Command::Delete(args) => delete(&args).await,
     }
 }
@@ -172,13 +196,28 @@ async fn check(args: &SchemaFile) -> Result<(), CliError> {
         }
         verdict => verdict?,
     };
-    verdict.messages.iter().try_for_each(|it| print(it))?;
+    verdict.reasons().into_iter().try_for_each(print)?;
     match verdict.is_compatible {
         true => print(&format!("the schema is compatible with subject {subject}")),
         false => Err(CliError::failed(format!(
             "the schema isn't compatible with subject {subject}"
         ))),
     }
+}
+
+async fn compatibility(args: &Compatibility) -> Result<(), CliError> {
+    let (registry, subject) = (args.registry.client()?, &args.subject);
+    let Some(level) = args.level.as_deref().map(str::to_uppercase) else {
+        return print(&registry.compatibility(subject).await?);
+    };
+    registry.set_compatibility(subject, &level).await?;
+    let note = match registry.get(subject, None).await {
+        Ok(_) => "",
+        Err(_) => ", which has no schema yet",
+    };
+    print(&format!(
+        "the compatibility is {level} for subject {subject}{note}"
+    ))
 }
 
 async fn delete(args: &Delete) -> Result<(), CliError> {

@@ -22,9 +22,11 @@ const USER_INFO: [&str; 2] = [
 ];
 const TOKEN: &str = "bearer.auth.token";
 
+/// The registry's code for a schema that its subject doesn't accept.
+pub const INCOMPATIBLE: u32 = 409;
 /// The registry's codes for a subject, version or schema that doesn't exist, and for a schema that is incompatible or
 /// invalid.
-const ABOUT_THE_SCHEMA: [u32; 6] = [40401, 40402, 40403, 409, 40901, 42201];
+const ABOUT_THE_SCHEMA: [u32; 6] = [40401, 40402, 40403, INCOMPATIBLE, 40901, 42201];
 /// The most characters of a server's answer that a message has.
 const ANSWER_CHARS_MAX: usize = 1000;
 

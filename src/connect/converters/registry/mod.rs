@@ -15,14 +15,14 @@ use bytes::Bytes;
 use crate::cache::Cache;
 use crate::fault::{Converted, Fault};
 use crate::{Environment, Part};
-use connection::failure;
+use connection::{INCOMPATIBLE, failure};
 use klamm_connect::{
     ConfigError, Data, Error, ErrorKind, Losses, Result, Schema, Settings, Text, Type, Value,
     Warnings,
 };
 use klamm_serdes::{
     AvroJson, LatestVersions, NewSchema, RecordPart, RegistryClient, SchemaIdentifier,
-    SchemaSource, SchemaType,
+    SchemaSource, SchemaType, SerdesError,
 };
 
 pub use connection::refuse_password_in_url;
@@ -188,7 +188,12 @@ impl RegistryConverter {
                 "the subject is named after the record, which has to be a struct with a name",
             )
         })?;
-        let failed = |error| failure(error).context(format_args!("subject {subject}"));
+        let failed = |error| match error {
+            SerdesError::Refused(INCOMPATIBLE, _) => Error::data(format!(
+                "subject {subject}: {error}; if its consumers can cope, run klamm schema compatibility {subject} NONE, which accepts any change"
+            )),
+            error => failure(error).context(format_args!("subject {subject}")),
+        };
         let (mut client, form) = (self.client.clone(), AvroJson::default());
         let chosen = match self.target {
             Target::Latest => client.encoder(&subject, None, form).await,
