@@ -180,6 +180,11 @@ chaos-disks MINUTES='60' SEED='1': _chaos-binary
 chaos-restores MINUTES='60' SEED='1': _chaos-binary
     KLAMM_BINARY={{chaos_binary}} KLAMM_CHAOS_SECONDS=$(({{MINUTES}} * 60)) KLAMM_SEED={{SEED}} cargo test --test tier disaster -- --nocapture
 
+# Random changes and migrations flow from PostgreSQL into four copies, for MINUTES; a seed repeats the statements
+chaos-migrations MINUTES='60' SEED='100':
+    cargo build --package klamm-sql
+    KLAMM_CHAOS_SECONDS=$(({{MINUTES}} * 60)) KLAMM_SEED={{SEED}} cargo test --test connect new_migrations -- --ignored --nocapture
+
 # A stream application on three nodes while instances and nodes fail, for MINUTES; a seed repeats the faults
 chaos-streams MINUTES='60' SEED='1':
     KLAMM_CHAOS_SECONDS=$(({{MINUTES}} * 60)) KLAMM_SEED={{SEED}} cargo test --test streams chaos:: -- --nocapture
@@ -232,6 +237,10 @@ example-logs *ARGS:
 # One table of PostgreSQL follows another; --faults kills Klamm and PostgreSQL meanwhile
 example-postgres *ARGS:
     examples/postgres/run {{ARGS}}
+
+# A copy of PostgreSQL's tables stays equal through ten migrations, and klamm connect verify repairs a row
+example-migrations:
+    examples/migrations/run
 
 # A fraud detector in Rust flags cards with bursts of payments
 example-fraud:

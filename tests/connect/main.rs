@@ -5,6 +5,7 @@ mod command_line;
 mod files;
 mod http;
 mod import;
+mod migrations;
 #[path = "servers/minio.rs"]
 mod minio;
 mod postgres_changes;

@@ -179,6 +179,35 @@ test('a version and a subject are deleted, unless another schema references them
   assert.equal((await node.request('/schemas/ids/1')).status, 200);
 });
 
+test("a subject's compatibility is set, and an incompatibility is a sentence", async (t) => {
+  const node = await startNode(t);
+  const subject = { name: 'orders-value', format: 'AVRO' };
+  await node.api('/subject/register', { ...subject, schema: '"int"' });
+  await assertRefused(node, '/subject/register', { ...subject, schema: '"string"' }, 409, /^[^{]*incompatible[^{]*$/);
+  const page = await openConsole(t, node, 'subject?name=orders-value');
+  await press(page, 'Set compatibility');
+  assert.equal(await submit(page, { level: 'NONE' }, 'NONE'), 'klamm schema compatibility orders-value NONE');
+  await node.api('/subject/register', { ...subject, schema: '"string"' });
+  assert.equal((await node.run('klamm schema compatibility orders-value')).trim(), 'NONE');
+});
+
+test('a connector that skips records is degraded, links to its topic, and is deleted', async (t) => {
+  const node = await startNode(t);
+  const config = { 'connector.class': 'FileStreamSource', file: `${node.directory}/input/lines.txt`, topic: 'lines', 'errors.tolerance': 'all' };
+  await node.run(`printf '%s\\n' one ${'x'.repeat(300)} >input/lines.txt; klamm topic create lines --config max.message.bytes=250`);
+  await node.request('/connectors', { body: { name: 'reader', config } });
+  const page = await openConsole(t, node);
+  await see(page, 'The connector reader is degraded.');
+  assert.match(await node.run('klamm connect list'), /reader +source +RUNNING +1 +1 +0 +1/);
+  await page.goto(`${node.url}/console/connectors`);
+  await page.getByRole('row', { name: /reader.*degraded/ }).click();
+  await see(page.getByLabel('Details'), 'it is skipped');
+  await page.getByLabel('Details').getByRole('link', { name: 'lines' }).waitFor();
+  await press(page, 'Delete');
+  assert.equal(await submit(page, { confirm: 'reader' }), 'klamm connect delete reader');
+  await see(page, 'No connectors yet');
+});
+
 test('records are exported as CSV in which no cell is a formula', async (t) => {
   const node = await startNode(t);
   await node.run('klamm topic create t');

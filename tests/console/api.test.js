@@ -50,7 +50,7 @@ test('a port that is open for metrics serves no records, and a read-only console
 
   const node = await startNode(t, { 'listeners.http.console': 'read_only' });
   await node.run('klamm topic create a; echo 1 | klamm produce a');
-  for (const path of ['/topic/delete', '/topic/empty', '/subject/delete', '/settings/alter', '/connector/create', '/connector/alter']) {
+  for (const path of ['/topic/delete', '/topic/empty', '/subject/delete', '/settings/alter', '/connector/create', '/connector/alter', '/connector/delete', '/subject/compatibility']) {
     assert.equal((await node.request(`/api/v1${path}`, { body: { name: 'a' } })).status, 403, path);
   }
   assert.equal((await node.api('/records/search', { topic: 'a' })).records.length, 1);
@@ -110,6 +110,7 @@ test("every node applies the caller's ACLs, and the audit names the caller", asy
     ['/subject/register', { name: 'hidden-value', format: 'AVRO', schema: '"int"' }], ['/connector/control', { name: 'a', action: 'pause' }],
     ['/plugins'], ['/plugin?name=FileStreamSource'], ['/connector/create', { name: 'a', config: {} }], ['/connector/alter', { name: 'a', config: {} }],
     ['/settings'], ['/settings/alter', { settings: { 'log.segment.bytes': '64MiB' } }], ['/settings/alter', { node: 2, defaults: ['log.segment.bytes'] }],
+    ['/connector/delete', { name: 'a' }], ['/connector/topics?name=a'], ['/subject/compatibility', { name: 'hidden-value', level: 'NONE' }],
     ['/topic/empty', { name: 'open' }], ['/subject/delete', { name: 'hidden-value' }], ['/records/csv', { topic: 'hidden' }],
     ['/group/reset', { name: 'hidden-group', topic: 'open', partition: 0, to: 'end' }],
   ]) {

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use crate::Worker;
 use crate::state::Status;
+use klamm_model::Timestamp;
 use klamm_services::{Labels, Series};
 
 /// The gauges of tasks that Kafka Connect has in its group `task-error-metrics`.
@@ -18,7 +19,7 @@ pub fn series(worker: &Worker) -> Vec<Series> {
     }
 }
 
-fn statuses(worker: &Worker) -> [Series; 4] {
+fn statuses(worker: &Worker) -> [Series; 5] {
     let (state, cluster) = (worker.store.known(), worker.membership());
     let mut connectors = Series::gauge(
         "kafka_connect_connector_status",
@@ -27,6 +28,10 @@ fn statuses(worker: &Worker) -> [Series; 4] {
     let mut tasks = Series::gauge(
         "kafka_connect_connector_task_status",
         "1 for the state of the task",
+    );
+    let mut degraded = Series::gauge(
+        "klamm_connector_task_degraded",
+        "1 if the task runs, but has a warning",
     );
     let (mut connector_count, mut task_count) = (0, 0);
     let is_mine = |status: &Status| state.reporter(status, &cluster) == cluster.me;
@@ -46,12 +51,18 @@ fn statuses(worker: &Worker) -> [Series; 4] {
                 &Labels::new(&[("connector", name), ("status", &label), ("task", &number)]),
                 1,
             );
+            let is_degraded = status.is_degraded(Timestamp::now());
+            degraded.add(
+                &Labels::new(&[("connector", name), ("task", &number)]),
+                i64::from(is_degraded),
+            );
             task_count += usize::from(status.node == cluster.me);
         }
     }
     [
         connectors,
         tasks,
+        degraded,
         Series::single(
             "kafka_connect_worker_connector_count",
             "Connectors on this node",

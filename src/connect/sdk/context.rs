@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 
-use crate::{Error, Record, Result, Sandbox};
+use crate::{Error, Record, Result, Sandbox, SetPage, SetPosition};
 
 /// Says which task this is, and is its only way to files, the network and the runtime. Clones are cheap.
 #[derive(Clone)]
@@ -62,14 +62,24 @@ impl TaskContext {
         self.reporter.read_topic(topic, positions).await
     }
 
+    /// Lets a source read the log of one of its sets, about 1 MiB at a time. It has only the changes of committed batches.
+    pub async fn read_set(&self, set: u32, from: SetPosition) -> Result<SetPage> {
+        self.reporter.read_set(set, from).await
+    }
+
     /// Sets a number that `klamm actors` and the metrics show, such as `lag_bytes`.
     pub fn gauge(&self, name: &'static str, value: i64) {
         self.reporter.gauge(name, value);
     }
 
-    /// Logs something that the connector's user should know, although the task continues.
+    /// Logs something that the connector's user should know, although the task continues. It then counts as degraded.
     pub fn warn(&self, message: &str) {
         self.reporter.warn(message);
+    }
+
+    /// Like [`TaskContext::warn`], for a delay that loses nothing. The task counts as degraded only for a short while.
+    pub fn warn_of_delay(&self, message: &str) {
+        self.reporter.warn_of_delay(message);
     }
 }
 
@@ -110,10 +120,18 @@ pub trait Reporter: Send + Sync {
         Err(Error::fatal("this task can't read topics"))
     }
 
+    async fn read_set(&self, _set: u32, _from: SetPosition) -> Result<SetPage> {
+        Err(Error::fatal("this task has no sets"))
+    }
+
     fn gauge(&self, _name: &'static str, _value: i64) {}
 
     fn warn(&self, message: &str) {
         log::warn!("{message}");
+    }
+
+    fn warn_of_delay(&self, message: &str) {
+        self.warn(message);
     }
 }
 

@@ -47,6 +47,7 @@ mod error;
 pub mod java;
 mod record;
 mod sandbox;
+mod sets;
 mod sink;
 mod source;
 mod warnings;
@@ -63,6 +64,7 @@ pub use sandbox::{
     Access, AddressRule, AddressRules, Directories, HttpClient, Place, Proxy, RESPONSE_BYTES_MAX,
     S3Account, Sandbox,
 };
+pub use sets::{SetChange, SetPage, SetPosition};
 pub use sink::{Positions, Sink};
 pub use source::{Batch, Properties, Source, SourceOffsets};
 pub use warnings::{Losses, Warnings};

@@ -10,6 +10,8 @@ pub struct Record {
     pub topic: Text,
     /// For a source's record, `None` chooses the partition by the key.
     pub partition: Option<i32>,
+    /// For a source's record, a key that chooses the partition in place of its own.
+    pub partition_key: Option<Box<Data>>,
     /// The key.
     pub key: Data,
     /// The value. Null is a tombstone.
@@ -28,6 +30,7 @@ impl Record {
         Record {
             topic: topic.into(),
             partition: None,
+            partition_key: None,
             key: Data::default(),
             value: value.into(),
             timestamp: None,

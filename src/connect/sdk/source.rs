@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use async_trait::async_trait;
 
-use crate::{ConfigError, Error, Record, Result, Sandbox, Settings, TaskContext};
+use crate::{ConfigError, Error, Record, Result, Sandbox, SetChange, Settings, TaskContext};
 
 /// A partition of the other system, such as `{"filename": "app.log"}`, or an offset in one, such as `{"position": 81}`.
 pub type Properties = BTreeMap<String, serde_json::Value>;
@@ -72,6 +72,8 @@ pub struct Batch {
     pub records: Vec<Record>,
     /// Where to continue after them, for each partition that has advanced. `None` forgets the partition.
     pub offsets: Vec<(Properties, Option<Properties>)>,
+    /// Changes of the source's sets, in order.
+    pub set_changes: Vec<SetChange>,
     /// Called when this batch and all earlier ones are committed. Dropped if the commit fails or its outcome is unknown.
     pub on_commit: Option<Box<dyn FnOnce() + Send>>,
     /// Called before the commit for each record that can't be transformed, converted or written. It replaces

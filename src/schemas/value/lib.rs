@@ -10,3 +10,6 @@ mod logical;
 pub use decimal::{Decimal, DecimalError};
 pub use digits::{Digits, java_text};
 pub use logical::{Logical, Scalar, Typed, Unit};
+
+/// The header of a change event for a `TRUNCATE` that needs no action, since a delete follows for each row.
+pub const DELETES_FOLLOW: &str = "__klamm.deletes.follow";

@@ -74,7 +74,9 @@ impl Decoder {
 
     /// The error for a record without a key in `latest(…)`.
     pub fn missing_key() -> FormatError {
-        FormatError::malformed("it has no key, which latest() needs")
+        FormatError::malformed(
+            "it has no key, which latest() needs; if it is the event of a TRUNCATE, klamm.exact=true in its source deletes the rows too",
+        )
     }
 
     fn read_fields<'a>(

@@ -1,6 +1,17 @@
 //! [`Versions`]: which of a key's records is its latest.
 
+use klamm_record::RecordView;
+use klamm_value::DELETES_FOLLOW;
 use serde::{Deserialize, Serialize};
+
+/// Whether a record without a key only announces deletes, so that it changes no key's latest record.
+pub fn announces_deletes(record: &RecordView<'_>) -> bool {
+    record.key.is_none()
+        && record
+            .headers
+            .iter()
+            .any(|header| header.key == DELETES_FOLLOW)
+}
 
 /// The key's last record in each partition, after its timestamp and that partition. A topic that has got more partitions has keys
 /// in several.

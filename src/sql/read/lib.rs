@@ -28,7 +28,7 @@ pub use decoder::{Decoder, unframe};
 pub use drift::{Drift, NewFields, Proposal};
 pub use infer::Sample;
 pub use json::without_quotes;
-pub use latest::Versions;
+pub use latest::{Versions, announces_deletes};
 pub use markers::{ORIGINAL_NAME, SQL_TYPE, STREAM_NAMESPACE, TABLE_NAMESPACE};
 pub use plain::{Format, Formats};
 pub use schemas::Schemas;

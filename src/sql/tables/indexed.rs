@@ -56,9 +56,11 @@ pub struct Condition {
 }
 
 impl IndexedTable {
-    /// Returns `false` for a record without a key.
+    /// Returns `false` for a record that lacks a key and needs one.
     pub fn apply(&mut self, record: &RecordView<'_>, partition: i32) -> bool {
-        let Some(key) = record.key else { return false };
+        let Some(key) = record.key else {
+            return klamm_sql_read::announces_deletes(record);
+        };
         let (entry, framed) = (
             self.keys.entry(key.into()),
             unframe(RecordPart::Value, record),

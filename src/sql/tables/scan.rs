@@ -16,7 +16,7 @@ use indexmap::IndexMap;
 use klamm_client::replay::Until;
 use klamm_record::RecordView;
 use klamm_sql_data::{Row, Value, batch_of};
-use klamm_sql_read::{Bounds, Decoder, Versions};
+use klamm_sql_read::{Bounds, Decoder, Versions, announces_deletes};
 use klamm_streams::format::FormatError;
 use tokio::sync::mpsc::Sender;
 
@@ -150,7 +150,7 @@ impl Scan {
         for slice in &self.slices {
             reader.start(slice.clone(), Until::CaughtUp).await?;
             while let Some(chunk) = reader.next().await? {
-                for record in chunk.records() {
+                for record in chunk.records().filter(|record| !announces_deletes(record)) {
                     let Some(key) = record.key else {
                         self.skip(&self.locate(
                             Decoder::missing_key(),

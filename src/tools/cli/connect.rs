@@ -7,6 +7,7 @@ mod import;
 mod java_topics;
 mod offsets;
 mod status;
+mod verify;
 
 use klamm_rest::Method;
 
@@ -37,6 +38,7 @@ pub enum Command {
     #[command(visible_alias = "rm")]
     Delete(Named),
     Offsets(offsets::Args),
+    Verify(verify::Args),
     /// List the classes of connectors, transforms and converters, or the config keys of one
     Plugins(Plugins),
     Import(Box<import::Args>),
@@ -134,6 +136,7 @@ pub async fn run(command: Command) -> Result<(), CliError> {
             ))
         }
         Command::Offsets(args) => offsets::run(&args).await,
+        Command::Verify(args) => verify::run(&args).await,
         Command::Plugins(args) => plugins(&args).await,
         Command::Import(args) => import::run(&args).await,
     }

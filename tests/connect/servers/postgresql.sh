@@ -5,7 +5,7 @@
 #   postgresql.sh install               only installs it
 #   postgresql.sh init DIRECTORY        makes a data directory of this empty one
 #   postgresql.sh run DIRECTORY PORT    becomes the server, on loopback
-#   postgresql.sh psql PORT ARGUMENT…   runs psql
+#   postgresql.sh psql PORT ARGUMENT…   runs psql; pgbench in its place runs that
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 # shellcheck source=tests/kafka/cache.sh
@@ -80,6 +80,9 @@ run)
 psql)
     PGPASSWORD=secret PGCLIENTENCODING=UTF8 exec "$(program psql)" --host 127.0.0.1 --port "$2" --username postgres \
         --no-psqlrc --quiet --no-align --tuples-only --set ON_ERROR_STOP=1 "${@:3}"
+    ;;
+pgbench)
+    PGPASSWORD=secret exec "$(program pgbench)" --host 127.0.0.1 --port "$2" --username postgres "${@:3}"
     ;;
 *)
     sed -n '2,8s/^# \?//p' tests/connect/servers/postgresql.sh >&2

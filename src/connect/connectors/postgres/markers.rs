@@ -1,6 +1,6 @@
 //! The values that have a special meaning in Debezium's records. The source writes them, and the sink recognises them.
 
-use klamm_connect::{ConfigError, Settings};
+use klamm_connect::{ConfigError, Data, Header, Record, Schema, Settings, Text, Type, Value};
 use md5::{Digest, Md5};
 
 /// `infinity` and `-infinity` as dates.
@@ -22,4 +22,55 @@ pub fn placeholder(settings: &Settings) -> Result<Vec<u8>, ConfigError> {
 pub fn placeholder_uuid(placeholder: &[u8]) -> String {
     let uuid = uuid::Builder::from_md5_bytes(Md5::digest(placeholder).into());
     uuid.into_uuid().to_string()
+}
+
+/// The header by which a source that copies tables again says which layout a record has. With a new version, all rows follow
+/// again, so a sink may change its table and skip the rows of earlier versions.
+#[derive(Clone, Debug, PartialEq)]
+pub struct LayoutMark {
+    pub version: u64,
+    /// As `schema.table`.
+    pub table: String,
+    /// The old and new names of fields.
+    pub renamed: Vec<(String, String)>,
+}
+
+impl LayoutMark {
+    const HEADER: &str = "__klamm.layout";
+
+    /// Such as `v1767225600000 ["public.orders",[]]`. The letter keeps a header converter from reading it as a number or a list.
+    pub fn header(&self) -> Header {
+        let text = format!(
+            "v{} {}",
+            self.version,
+            serde_json::json!([self.table, self.renamed])
+        );
+        Header {
+            name: Text::from_static(LayoutMark::HEADER),
+            data: Data::new(&Schema::of(Type::String), text),
+        }
+    }
+
+    /// The header's text, if the record has it.
+    pub fn text_in(record: &Record) -> Option<Text> {
+        let header = record
+            .headers
+            .iter()
+            .rfind(|header| header.name == LayoutMark::HEADER)?;
+        match &header.data.value {
+            Value::String(text) => Some(text.clone()),
+            Value::Bytes(bytes) => bytes.clone().try_into().ok(),
+            _ => None,
+        }
+    }
+
+    pub fn parse(text: &str) -> Option<LayoutMark> {
+        let (version, rest) = text.strip_prefix('v')?.split_once(' ')?;
+        let (table, renamed) = serde_json::from_str(rest).ok()?;
+        Some(LayoutMark {
+            version: version.parse().ok()?,
+            table,
+            renamed,
+        })
+    }
 }

@@ -7,5 +7,6 @@ mod markers;
 #[path = "../../../../tests/connect/servers/postgresql.rs"]
 mod server;
 pub mod sink;
+pub mod verify;
 
 pub use changes::SOURCE;

@@ -90,6 +90,20 @@ impl ConverterConfigs {
         }
     }
 
+    /// Lets Protobuf have nulls, unless the config chooses how.
+    pub(super) fn allow_nulls(&mut self) {
+        const KEYS: [&str; 2] = ["optional.for.nullables", "wrapper.for.nullables"];
+        for converter in self
+            .0
+            .iter_mut()
+            .filter(|converter| converter.plugin.key(KEYS[0]).is_some())
+        {
+            if !KEYS.iter().any(|key| converter.config.contains_key(*key)) {
+                converter.config.insert(KEYS[0].into(), "true".into());
+            }
+        }
+    }
+
     /// The keys of the value converter that aren't set.
     pub(super) fn unset_value_keys(&self) -> impl Iterator<Item = &'static Key> + '_ {
         let of_values = self.0.iter().filter(|it| matches!(it.part, Part::Value));

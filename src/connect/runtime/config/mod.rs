@@ -46,6 +46,8 @@ pub struct ConnectorConfig {
     pub warning: Option<String>,
     /// For a source's change event with NULL in a column that has a default.
     pub null_warning: Option<String>,
+    /// Whether a source fails rather than let a transform or a converter lose data.
+    pub is_exact: bool,
 }
 
 /// The settings that are specific to sources or to sinks.
@@ -70,10 +72,12 @@ pub struct ErrorPolicy {
     pub retry_delay_max: Duration,
     pub logs_each: bool,
     pub logs_contents: bool,
+    /// Whether the records are changes of a table, so that skipping one would make a copy differ.
+    pub has_events: bool,
 }
 
 impl ErrorPolicy {
-    fn new(common: &Settings) -> ErrorPolicy {
+    fn new(common: &Settings, has_events: bool) -> ErrorPolicy {
         let retry_timeout_ms = u64::try_from(common.integer::<i64>("errors.retry.timeout"));
         ErrorPolicy {
             is_tolerant: common.text("errors.tolerance") == "all",
@@ -84,6 +88,7 @@ impl ErrorPolicy {
             retry_delay_max: common.duration_ms("errors.retry.delay.max.ms"),
             logs_each: common.boolean("errors.log.enable"),
             logs_contents: common.boolean("errors.log.include.messages"),
+            has_events,
         }
     }
 }

@@ -1,13 +1,20 @@
 //! In a change event null is NULL, but Kafka Connect's converters and transforms take it for the field's default.
 
-use klamm_connect::{Config, Connector, Key};
+use klamm_connect::{Config, Connector, Direction, Key};
 
+pub const EXACT: &str = "klamm.exact";
 pub const REPLACE: &str = "replace.null.with.default";
 
 /// Whether the connector writes or reads Debezium's events.
 pub fn has_change_events(connector: &Connector, config: &Config) -> bool {
     connector.plugin.class.starts_with("io.debezium.")
         || config.values().any(|it| is_unwrapping(it))
+}
+
+/// Whether it is a sink that may get such events without knowing. Only Kafka's own sink keeps Kafka's default.
+pub fn writes_to_other_system(connector: &Connector) -> bool {
+    matches!(connector.direction, Direction::Sink(_))
+        && !connector.plugin.class.starts_with("org.apache.kafka.")
 }
 
 fn is_unwrapping(class: &str) -> bool {

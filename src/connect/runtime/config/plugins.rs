@@ -96,10 +96,16 @@ impl Plugins {
             self.defaults.clone(),
             nulls::has_change_events(connector, &parts.transforms),
         );
-        if has_events {
+        if has_events || nulls::writes_to_other_system(connector) {
             defaults.keep_nulls(config);
         }
-        let converters = collect(&mut errors, defaults.overridden_by(config));
+        let is_exact = (config.get(nulls::EXACT))
+            .is_some_and(|value| value.trim().eq_ignore_ascii_case("true"));
+        let mut converters = collect(&mut errors, defaults.overridden_by(config));
+        converters
+            .iter_mut()
+            .filter(|_| is_exact)
+            .for_each(ConverterConfigs::allow_nulls);
         let chain = collect(&mut errors, Chain::new(&parts.transforms));
         let settings = collect(&mut errors, check_own(connector, &parts.own));
         let (
@@ -143,9 +149,10 @@ impl Plugins {
             warning: parts.warning(),
             null_warning: nulls::warning(config, converters.unset_value_keys())
                 .filter(|_| has_events),
+            is_exact,
             transforms: parts.transforms,
             converters,
-            errors: ErrorPolicy::new(&common),
+            errors: ErrorPolicy::new(&common, has_events),
             client_id: of_role.get(client_id).map(str::to_owned),
             role,
         })

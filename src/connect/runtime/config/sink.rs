@@ -119,7 +119,7 @@ impl Topics {
         }
     }
 
-    fn include(&self, topic: &str) -> bool {
+    pub fn include(&self, topic: &str) -> bool {
         match self {
             Topics::Named(names) => names.contains(topic),
             Topics::Matching(pattern) => pattern.matches(topic).unwrap_or(false),

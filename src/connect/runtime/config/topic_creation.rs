@@ -84,6 +84,11 @@ impl TopicCreation {
         errors.is_empty().then_some(creation).ok_or(errors)
     }
 
+    /// That of the default group.
+    pub fn replication_factor(&self) -> i16 {
+        self.default.replication_factor
+    }
+
     /// `None` if topics aren't created.
     pub fn template_of(&self, topic: &str) -> Option<&TopicTemplate> {
         let has_match =

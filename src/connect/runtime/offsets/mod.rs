@@ -6,6 +6,7 @@
 mod claim;
 mod ledger;
 mod reader;
+mod sets;
 mod sink;
 mod stored;
 
@@ -14,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use klamm_connect::{Error, Properties, Result, SourceFactory};
 
 pub use claim::{Claim, take_over};
+pub use sets::{SetTopic, StoredChange};
 pub use stored::StoredOffset;
 
 use crate::config::{ConnectorConfig, Role};
@@ -70,14 +72,17 @@ pub async fn alter(
     }
 }
 
-/// Removes all offsets of a stopped connector.
+/// Removes all offsets of a stopped connector, and the sets of a source.
 pub async fn reset(host: &Host, config: &ConnectorConfig, owner: &Owner) -> Result<()> {
     match &config.role {
         Role::Sink(sink) => sink::reset(host, config, sink, owner).await,
         Role::Source(_) => {
             let editor = Editor::open(&host.broker.client, &config.name).await?;
             let removals = editor.ledger().removals();
-            editor.commit(removals).await
+            editor.commit(removals).await?;
+            SetTopic::new(host, &host.broker.client, &config.name)
+                .delete()
+                .await
         }
     }
 }

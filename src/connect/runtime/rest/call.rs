@@ -88,6 +88,12 @@ impl Call<'_> {
         Ok(connector.cloned())
     }
 
+    /// Like [`Call::manageable`], but a refusal isn't logged.
+    pub fn may_manage(&self, connector: &Connector) -> bool {
+        let authorizer = &self.worker.host.context().security.authorizer;
+        authorizer.mode() != Authorization::Acls || self.owns(connector) || self.has_any(&[Alter])
+    }
+
     fn owns(&self, connector: &Connector) -> bool {
         connector.owner.is(&self.caller, &self.worker.host.broker)
     }

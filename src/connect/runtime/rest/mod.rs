@@ -9,6 +9,7 @@
 //! | `configs` | validates, creates and reconfigures connectors |
 //! | `control` | pauses, stops, restarts and deletes them |
 //! | `offsets` | reads and changes their offsets (KIP-875) |
+//! | `verify` | compares PostgreSQL's tables with their copies, which Kafka Connect can't |
 //! | `plugins` | lists classes and their keys |
 //!
 //! Statuses, fields and the messages that programs match are those of Kafka Connect 4.3.1. Where that answers a faulty
@@ -21,6 +22,7 @@ mod control;
 mod offsets;
 mod plugins;
 mod route;
+mod verify;
 mod views;
 
 use std::sync::Arc;

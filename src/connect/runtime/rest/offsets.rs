@@ -88,7 +88,10 @@ impl Call<'_> {
         self.audited(event, change).await
     }
 
-    async fn parse(&self, connector: &Connector) -> Result<(ConnectorConfig, Redactor), HttpError> {
+    pub(super) async fn parse(
+        &self,
+        connector: &Connector,
+    ) -> Result<(ConnectorConfig, Redactor), HttpError> {
         let (worker, config) = (self.worker.clone(), connector.config.clone());
         let parse = async move { worker.parse(&config) };
         self.run_job(Box::new(|| Box::pin(parse)))

@@ -61,12 +61,14 @@ impl Call<'_> {
             ("GET", ["offsets"]) => self.show_offsets(name).await,
             ("PATCH", ["offsets"]) => self.alter_offsets(name).await,
             ("DELETE", ["offsets"]) => self.reset_offsets(name).await,
+            ("GET", ["copies"]) => self.list_copies(name).await,
+            ("POST", ["verify"]) => self.verify(name).await,
             (
                 _,
                 []
                 | [
                     "config" | "status" | "pause" | "resume" | "stop" | "restart" | "tasks"
-                    | "topics" | "offsets",
+                    | "topics" | "offsets" | "copies" | "verify",
                 ]
                 | ["topics", "reset"]
                 | ["tasks", _, "status" | "restart"],

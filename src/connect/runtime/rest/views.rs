@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use super::call::no_connector;
 use super::{Answer, Call, VERSION, not_found, ok};
 use crate::state::{Connector, State, Status, TaskId};
+use klamm_model::Timestamp;
 use klamm_web::HttpError;
 
 impl Call<'_> {
@@ -101,11 +102,13 @@ impl Call<'_> {
 
     /// The warning has to be asked for, since Kafka Connect's clients may refuse an unknown field.
     fn task_status(&self, number: usize, mut task: Status) -> Value {
-        let warning = task.warning.take();
+        let (is_degraded, warning) = (task.is_degraded(Timestamp::now()), task.warning.take());
         let mut shown = status(task);
         shown["id"] = number.into();
-        if warning.is_some() && self.flag("warnings") == Some(true) {
-            shown["warning"] = json!(warning);
+        if let Some(warning) = warning.filter(|_| self.flag("warnings") == Some(true)) {
+            shown["warning"] =
+                json!({ "timestamp": warning.timestamp, "message": warning.message });
+            shown["degraded"] = is_degraded.into();
         }
         shown
     }

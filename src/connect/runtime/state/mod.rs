@@ -130,6 +130,19 @@ pub struct Task {
 pub struct Warning {
     pub timestamp: Timestamp,
     pub message: Arc<str>,
+    #[serde(default)]
+    pub severity: Severity,
+}
+
+/// For how long a warning makes its task degraded.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Severity {
+    /// A delay, which loses nothing.
+    Passing,
+    /// Until the task is restarted.
+    #[default]
+    Lasting,
 }
 
 /// The state of a connector or a task, by Kafka Connect's names.

@@ -2,8 +2,11 @@
 
 use std::sync::Arc;
 
-use super::{Activity, Membership, State, Target, TaskId, Warning};
-use klamm_model::BrokerId;
+use super::{Activity, Membership, Severity, State, Target, TaskId, Warning};
+use klamm_model::{BrokerId, Timestamp};
+
+/// A delay that continues is warned of again within this time.
+const PASSING_MS: i64 = 120_000;
 
 /// The state of a connector or a task.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -13,6 +16,16 @@ pub struct Status {
     /// The cause of the last failure.
     pub trace: Option<Arc<str>>,
     pub warning: Option<Warning>,
+}
+
+impl Status {
+    /// Whether the task runs, but has a warning that still applies.
+    pub fn is_degraded(&self, now: Timestamp) -> bool {
+        let applies = |warning: &Warning| {
+            warning.severity == Severity::Lasting || now - warning.timestamp < PASSING_MS
+        };
+        self.state == Activity::Running && self.warning.as_ref().is_some_and(applies)
+    }
 }
 
 impl State {

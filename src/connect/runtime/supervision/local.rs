@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use tokio::sync::watch;
 
 use crate::limits::{TOPICS_MAX, TRACE_BYTES_MAX};
-use crate::state::{Activity, Report, Reports, State, TaskId, Warning};
+use crate::state::{Activity, Report, Reports, Severity, State, TaskId, Warning};
 use klamm_actors::status::{Gauges, values_in_words};
 use klamm_model::{Timestamp, lock, truncated};
 
@@ -95,14 +95,24 @@ impl LocalTask {
         self.changes.send_replace(());
     }
 
-    pub fn set_warning(&self, run: u64, message: &str) {
+    /// A passing warning never replaces a lasting one.
+    pub fn set_warning(&self, run: u64, message: &str, severity: Severity) {
         let (shown, timestamp) = (&mut lock(&self.report).warning, Timestamp::now());
-        let is_recent = |(from, warning): &(u64, Warning)| {
-            *from == run && (0..WARNING_INTERVAL_MS).contains(&(timestamp - warning.timestamp))
+        let stays = |(from, warning): &(u64, Warning)| {
+            let is_recent = (0..WARNING_INTERVAL_MS).contains(&(timestamp - warning.timestamp));
+            *from == run
+                && (warning.severity > severity || warning.severity == severity && is_recent)
         };
-        if !shown.as_ref().is_some_and(is_recent) {
+        if !shown.as_ref().is_some_and(stays) {
             let message = shortened(message).into();
-            *shown = Some((run, Warning { timestamp, message }));
+            *shown = Some((
+                run,
+                Warning {
+                    timestamp,
+                    message,
+                    severity,
+                },
+            ));
             self.changes.send_replace(());
         }
     }

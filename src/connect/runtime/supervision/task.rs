@@ -14,7 +14,7 @@ use super::Orders;
 use super::local::LocalTask;
 use crate::Worker;
 use crate::secrets::Redactor;
-use crate::state::{Activity, Order, TaskId};
+use crate::state::{Activity, Order, Severity, TaskId};
 use crate::task::{self, Observer, Task};
 use crate::thread::{Job, lower_priority};
 use klamm_actors::service::guarded;
@@ -296,7 +296,13 @@ impl Observer for Progress {
             ),
             None => log::warn!("task {id}: {message}"),
         }
-        local.set_warning(order.run, &message);
+        local.set_warning(order.run, &message, Severity::Lasting);
+    }
+
+    fn warn_of_delay(&self, message: &str) {
+        let message = one_line(&self.redact(message));
+        log::warn!("task {}: {message}", self.attempt.id);
+        (self.attempt.local).set_warning(self.attempt.order.run, &message, Severity::Passing);
     }
 
     fn redact(&self, message: &str) -> String {

@@ -122,6 +122,8 @@ pub struct ErrorHandler {
 struct State {
     counters: HashMap<&'static str, i64>,
     logged_at: Option<Instant>,
+    /// The first data that a transform or a converter has lost although it must not.
+    loss: Option<String>,
 }
 
 impl ErrorHandler {
@@ -144,6 +146,24 @@ impl ErrorHandler {
 
     pub fn warn(&self, message: impl Display) {
         self.observer.warn(&message.to_string(), None);
+    }
+
+    pub fn warn_of_delay(&self, message: impl Display) {
+        self.observer.warn_of_delay(&message.to_string());
+    }
+
+    pub fn note_loss(&self, loss: &str) {
+        lock(&self.state).loss.get_or_insert_with(|| loss.into());
+    }
+
+    /// Fails if a loss has been noted.
+    pub fn check_losses(&self) -> Result<()> {
+        match &lock(&self.state).loss {
+            Some(loss) => Err(Error::fatal(format!(
+                "{loss}; klamm.exact=true allows no loss, so change the converter or exclude the column"
+            ))),
+            None => Ok(()),
+        }
     }
 
     /// Waits for the next attempt if the fault is temporary, and returns it otherwise. After `errors.retry.timeout` it
@@ -170,7 +190,7 @@ impl ErrorHandler {
         retries.delay = backoff.after(retries.delay);
         self.count("total_record_failures", 1);
         self.count("total_retries", 1);
-        self.warn(format_args!(
+        self.warn_of_delay(format_args!(
             "a record {} now, and will be retried: {}",
             fault.stage.failure(),
             fault.error
@@ -200,9 +220,13 @@ impl ErrorHandler {
             if self.policy.logs_each {
                 warn(&message);
             }
-            return Err(Error::fatal(format!(
-                "{message} (if the config is right, errors.tolerance=all skips all such records)"
-            )));
+            let advice = match self.policy.has_events {
+                true => {
+                    "remove the cause, and restart the task; skipping a change would make a copy differ"
+                }
+                false => "if the config is right, errors.tolerance=all skips all such records",
+            };
+            return Err(Error::fatal(format!("{message} ({advice})")));
         }
         let skipped = self.count("total_records_skipped", 1);
         if self.policy.logs_each || self.is_log_due() {

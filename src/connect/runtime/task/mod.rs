@@ -88,6 +88,9 @@ pub trait Observer: Send + Sync {
     /// control characters and the config's secrets.
     fn warn(&self, message: &str, contents: Option<&str>);
 
+    /// The same for a delay that loses nothing.
+    fn warn_of_delay(&self, message: &str);
+
     /// The message without the config's secrets.
     fn redact(&self, message: &str) -> String;
 }
@@ -206,7 +209,10 @@ impl<'a> Attempt<'a> {
     }
 
     fn warnings(&self) -> Warnings {
-        let errors = self.errors.clone();
-        Warnings::new(move |message| errors.warn(message))
+        let (errors, is_exact) = (self.errors.clone(), self.task.config.is_exact);
+        Warnings::new(move |message| match is_exact {
+            true => errors.note_loss(message),
+            false => errors.warn(message),
+        })
     }
 }

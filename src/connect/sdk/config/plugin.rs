@@ -46,6 +46,7 @@ impl Plugin {
                 Err(message) => errors.push(ConfigError::new(name, message)),
             }
         }
+        let mut defaulted = Vec::new();
         for key in self
             .keys
             .iter()
@@ -55,9 +56,10 @@ impl Plugin {
                 errors.push(ConfigError::new(key.name, "this key is required"));
             }
             values.extend(key.default.map(|value| (key.name.into(), value.into())));
+            defaulted.push(key.name);
         }
         match errors.is_empty() {
-            true => Ok(Settings::new(*self, values)),
+            true => Ok(Settings::new(*self, values, defaulted)),
             false => Err(errors),
         }
     }

@@ -15,11 +15,22 @@ use super::{Config, Plugin, with_prefix};
 pub struct Settings {
     plugin: Plugin,
     values: Config,
+    /// The keys that the config doesn't have.
+    defaulted: Vec<&'static str>,
 }
 
 impl Settings {
-    pub(super) fn new(plugin: Plugin, values: Config) -> Settings {
-        Settings { plugin, values }
+    pub(super) fn new(plugin: Plugin, values: Config, defaulted: Vec<&'static str>) -> Settings {
+        Settings {
+            plugin,
+            values,
+            defaulted,
+        }
+    }
+
+    /// Whether the config leaves this key to its default.
+    pub fn is_defaulted(&self, key: &str) -> bool {
+        self.defaulted.contains(&key)
     }
 
     /// The value, unless it is empty or missing.

@@ -21,6 +21,8 @@ const ENVELOPE_SUFFIX: &str = ".Envelope";
 
 fn is_envelope(data: &Data) -> bool {
     let name = data.schema.as_ref().and_then(|schema| schema.name());
+    // ProtobufConverter leaves out the package.
+    let is_bare_name = |name| name == &ENVELOPE_SUFFIX[1..] && data.value.get("op").is_some();
     matches!(data.value, Value::Struct(_))
-        && name.is_some_and(|name| name.ends_with(ENVELOPE_SUFFIX))
+        && name.is_some_and(|name| name.ends_with(ENVELOPE_SUFFIX) || is_bare_name(name))
 }

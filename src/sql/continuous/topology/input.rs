@@ -244,6 +244,7 @@ impl Input {
             .filter(|(_, it)| scan.bounds.admit(it, partition))
         {
             let outcome = match scan.source.is_latest {
+                true if klamm_sql_read::announces_deletes(record) => Ok(()),
                 true => latest_input(record, partition, decoder)
                     .map(|row| scanned[at].add(index, Row::new(), Ok(row))),
                 false => decoder

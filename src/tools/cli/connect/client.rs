@@ -35,6 +35,9 @@ pub struct State {
     pub trace: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub warning: Option<Warning>,
+    /// Whether the warning still applies.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub degraded: bool,
 }
 
 /// A recent warning of a task. Java's workers report none.
@@ -76,7 +79,9 @@ impl ConnectClient {
         struct Expanded {
             status: Option<Status>,
         }
-        let all: BTreeMap<String, Expanded> = self.get(&["connectors"], "expand=status").await?;
+        let all: BTreeMap<String, Expanded> = self
+            .get(&["connectors"], "expand=status&warnings=true")
+            .await?;
         Ok(all.into_values().filter_map(|it| it.status).collect())
     }
 
@@ -178,7 +183,11 @@ impl ConnectClient {
             .success()
     }
 
-    async fn get<T: DeserializeOwned>(&self, path: &[&str], query: &str) -> Result<T, RestError> {
+    pub async fn get<T: DeserializeOwned>(
+        &self,
+        path: &[&str],
+        query: &str,
+    ) -> Result<T, RestError> {
         self.0.send(Request::get(path, query)).await?.json()
     }
 }

@@ -36,6 +36,9 @@ pub async fn list(args: &Listing) -> Result<(), CliError> {
             .right("TASKS", |it| it.tasks.len())
             .right("RUNNING", |it| count(it, "RUNNING"))
             .right("FAILED", |it| count(it, FAILED))
+            .right("DEGRADED", |status| {
+                status.tasks.iter().filter(|task| task.degraded).count()
+            })
             .text()
     })
 }

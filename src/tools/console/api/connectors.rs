@@ -37,6 +37,27 @@ struct Status {
     worker_id: Option<String>,
     /// Why it has failed or is restarting.
     trace: Option<String>,
+    /// Whether it runs, but has a warning that still applies.
+    #[serde(default)]
+    degraded: bool,
+    /// A problem that didn't make it fail.
+    warning: Option<Warning>,
+}
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "ConnectorWarning")]
+struct Warning {
+    /// Milliseconds since 1970.
+    timestamp: i64,
+    message: String,
+}
+
+/// The names of the connectors that need attention.
+#[derive(Default)]
+pub struct Troubled {
+    /// They have failed or are retrying, or have such a task.
+    pub failing: Vec<String>,
+    pub degraded: Vec<String>,
 }
 
 /// The parts of the answer of `GET /connectors`.
@@ -59,7 +80,7 @@ struct Info {
 }
 
 pub async fn list(call: &Call, _: Nothing) -> Result<Vec<Connector>> {
-    let request = Request::get(&["connectors"], "expand=status&expand=info");
+    let request = Request::get(&["connectors"], "expand=status&expand=info&warnings=true");
     let all: BTreeMap<String, Expanded> = call.connect_api().send(request).await?.json()?;
     let connectors = all
         .into_iter()
@@ -73,8 +94,15 @@ pub async fn list(call: &Call, _: Nothing) -> Result<Vec<Connector>> {
     Ok(connectors.collect())
 }
 
-/// The names of those that have failed or are retrying, or have such a task.
-pub async fn failing(call: &Call) -> Result<Vec<String>> {
+pub async fn topics(call: &Call, Named { name }: Named) -> Result<Vec<String>> {
+    let request = Request::get(&["connectors", &name, "topics"], "");
+    let mut all: BTreeMap<String, BTreeMap<String, Vec<String>>> =
+        call.connect_api().send(request).await?.json()?;
+    let own = all.remove(&name).and_then(|mut own| own.remove("topics"));
+    Ok(own.unwrap_or_default())
+}
+
+pub async fn troubled(call: &Call) -> Result<Troubled> {
     // Asking without a right would be logged as a denial.
     let rights = [
         Operation::DescribeConfigs,
@@ -82,14 +110,37 @@ pub async fn failing(call: &Call) -> Result<Vec<String>> {
         Operation::Alter,
     ];
     if !rights.iter().any(|it| call.may(*it, Resource::CLUSTER)) {
-        return Ok(Vec::new());
+        return Ok(Troubled::default());
     }
     let fails =
         |it: &Status| it.state == "FAILED" || (it.state == "RESTARTING" && it.trace.is_some());
-    let request = Request::get(&["connectors"], "expand=status");
-    let mut all: BTreeMap<String, Expanded> = call.connect_api().send(request).await?.json()?;
-    all.retain(|_, it| fails(&it.status.connector) || it.status.tasks.iter().any(fails));
-    Ok(all.into_keys().collect())
+    let request = Request::get(&["connectors"], "expand=status&warnings=true");
+    let all: BTreeMap<String, Expanded> = call.connect_api().send(request).await?.json()?;
+    let mut troubled = Troubled::default();
+    for (name, Expanded { status, .. }) in all {
+        if fails(&status.connector) || status.tasks.iter().any(fails) {
+            troubled.failing.push(name);
+        } else if status.tasks.iter().any(|task| task.degraded) {
+            troubled.degraded.push(name);
+        }
+    }
+    Ok(troubled)
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct DeleteConnector {
+    name: String,
+}
+
+pub async fn delete(call: &Call, DeleteConnector { name }: DeleteConnector) -> Result<Changed> {
+    let delete = async {
+        let request = Request::delete(&["connectors", &name], "");
+        call.connect_api().send(request).await?.success()?;
+        Ok(vec![format!("Deleted {name}.")])
+    };
+    call.change(Command::new("connect delete").operand(&name), delete)
+        .await
 }
 
 #[derive(Deserialize, JsonSchema)]

@@ -130,8 +130,7 @@ pub async fn register(call: &Call, input: RegisterSchema) -> Result<Changed> {
     if call.is_dry_run {
         match registry.check(&input.name, &schema).await {
             Ok(checked) if !checked.is_compatible => {
-                let reasons = checked.messages.iter().filter_map(|it| reason(it));
-                let reasons = Vec::from_iter(reasons).join("; ");
+                let reasons = checked.reasons().join("; ");
                 return Err(ApiError::conflict(format!(
                     "The subject doesn't accept it: {reasons}"
                 )));
@@ -142,18 +141,38 @@ pub async fn register(call: &Call, input: RegisterSchema) -> Result<Changed> {
         }
     }
     let register = async {
-        let id = registry.register(&input.name, &schema).await?;
+        let id = match registry.register(&input.name, &schema).await {
+            Err(error @ SerdesError::Refused(409, _)) => {
+                return Err(ApiError::conflict(error.to_string()));
+            }
+            registered => registered?,
+        };
         Ok(vec![format!("Registered the schema with id {id}.")])
     };
     call.change(command, register).await
 }
 
-/// The registry words its messages as Confluent's does. Those in braces have a description, or only repeat the context.
-fn reason(message: &str) -> Option<&str> {
-    match message.strip_prefix("{errorType:") {
-        Some(fields) => fields.split_once("description:'")?.1.strip_suffix("'}"),
-        None => (!message.starts_with('{')).then_some(message),
-    }
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SetCompatibility {
+    /// The subject's.
+    name: String,
+    /// Such as `BACKWARD` or `NONE`.
+    level: String,
+}
+
+pub async fn set_compatibility(
+    call: &Call,
+    SetCompatibility { name, level }: SetCompatibility,
+) -> Result<Changed> {
+    let command = Command::new("schema compatibility")
+        .operand(&name)
+        .operand(&level);
+    let set = async {
+        call.registry().set_compatibility(&name, &level).await?;
+        Ok(vec![format!("The compatibility of {name} is {level}.")])
+    };
+    call.change(command, set).await
 }
 
 #[derive(Deserialize, JsonSchema)]

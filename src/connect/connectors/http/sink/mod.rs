@@ -202,7 +202,7 @@ impl HttpSink {
                 Outcome::Misconfigured => return Err(Error::fatal(cause())),
                 Outcome::Unavailable => return Err(Error::retriable(cause())),
                 Outcome::RetryAfter(delay) => {
-                    self.context.warn(&format!(
+                    self.context.warn_of_delay(&format!(
                         "{}; trying again in {} ms",
                         cause(),
                         delay.as_millis()

@@ -120,15 +120,17 @@ pub async fn describe(
              format_type(atttypid, atttypmod) || coalesce(
                  (SELECT format(' COLLATE %s.%I', collnamespace::regnamespace, collname)
                      FROM pg_collation WHERE oid = attcollation), ''),
-             a.xmin, (SELECT relfilenode FROM pg_class WHERE oid = {oid})
-         FROM pg_attribute a JOIN pg_type t ON t.oid = atttypid
+             a.xmin, relfilenode, attnum, relreplident = 'f'
+         FROM pg_attribute a JOIN pg_type t ON t.oid = atttypid JOIN pg_class c ON c.oid = attrelid
              LEFT JOIN pg_attrdef ON (adrelid, adnum) = (attrelid, attnum)
          WHERE attrelid = {oid} AND attnum > 0 AND NOT attisdropped ORDER BY attnum"
     );
-    let mut columns: Vec<Column> = Vec::new();
+    let (mut columns, mut has_full_identity) = (Vec::new(), false);
     for row in connection.query(&sql).await? {
+        has_full_identity = row.flag(10);
         let data_type = data_type(connection, &columns, row.parse(1)?, row.parse(2)?).await?;
         columns.push(Column {
+            number: row.parse(9)?,
             is_nullable: row.flag(3),
             default: row.get(4).map(Into::into),
             is_generated: row.flag(5),
@@ -142,7 +144,7 @@ pub async fn describe(
         });
     }
     let sql = format!(
-        "SELECT indexrelid, attname, indisreplident, indisprimary
+        "SELECT indexrelid, attname, indisreplident, indisprimary, NOT indimmediate
          FROM pg_index JOIN pg_class c ON c.oid = indexrelid,
              unnest(indkey) WITH ORDINALITY AS key (number, position), pg_attribute
          WHERE indrelid = {oid} AND {KEY_CONDITION} AND position <= indnkeyatts
@@ -161,11 +163,14 @@ pub async fn describe(
     };
     let flagged = |column| indexes.iter().find(|index| index[0].flag(column));
     Ok(Definition {
+        oid,
         schema: schema.into(),
         name: name.into(),
         columns,
         key: names(indexes.first()),
         identity: names(flagged(2).or(flagged(3))),
+        has_full_identity,
+        is_key_deferrable: indexes.first().is_some_and(|index| index[0].flag(4)),
     })
 }
 

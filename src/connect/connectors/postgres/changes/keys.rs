@@ -8,6 +8,7 @@ const INT_MAX: i64 = i32::MAX as i64;
 const ADJUSTMENTS: &[&str] = &["none", "avro", "avro_unicode"];
 const PLAIN_TOPICS: &str = "io.debezium.schema.SchemaTopicNamingStrategy";
 pub const UNICODE_TOPICS: &str = "io.debezium.schema.SchemaUnicodeTopicNamingStrategy";
+pub const EXACT: &str = "klamm.exact";
 const UNSUPPORTED: &str = "Not supported.";
 
 const fn unsupported(name: &'static str) -> Key {
@@ -59,6 +60,7 @@ pub const KEYS: &[Key] = &[
     Key::boolean("skip.messages.without.change", "Whether to leave out updates that change no included column.").default("false"),
 
     Key::choice("snapshot.mode", &["initial", "initial_only", "always", "when_needed", "no_data", "never", "exported"], "When the tables' rows are read.").default("initial"),
+    Key::boolean(EXACT, "With true, each topic equals its table, or the task fails. With false, migrations only get a warning. Otherwise a new connector copies a table again after a migration."),
     Key::list("snapshot.include.collection.list", "Regular expressions for the tables whose rows are read. By default all are."),
     Key::string("signal.data.collection", "The table whose rows start and stop incremental snapshots, as schema.table."),
     Key::list("signal.enabled.channels", "Where signals come from: source for that table, and kafka for a topic.").default("source"),

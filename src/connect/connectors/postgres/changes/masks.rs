@@ -45,6 +45,12 @@ impl Masks {
         Ok(Masks(masks))
     }
 
+    /// Whether the column with this full name has a mask.
+    pub fn covers(&self, name: &str) -> Result<bool> {
+        let mut matches = self.0.iter().map(|(pattern, _)| pattern.matches(name));
+        matches.try_fold(false, |any, is_match| Ok(any | is_match?))
+    }
+
     /// The mask of a column with this full name. It is noted in the schema of the column's field.
     pub fn choose(
         &self,

@@ -5,7 +5,8 @@
 //! then reads the rest (ADR 0044).
 //!
 //! `pgoutput`, `position`, `offset`, `events`, `table` and `types` are pure. The others talk to the server. `gap`
-//! checks that nothing is missing at an offset, with the help of `history`, `revision` and `witness`.
+//! checks that nothing is missing at an offset, with the help of `history`, `revision` and `witness`. `migration` makes up for
+//! what the log doesn't have.
 //!
 //! [`Cursor`]: offset::Cursor
 
@@ -18,14 +19,17 @@ mod incremental;
 mod key_history;
 mod keys;
 mod masks;
+mod migration;
 mod names;
 mod offset;
 mod options;
 mod order;
+mod original;
 mod pgoutput;
 mod position;
 mod publication;
 mod published;
+mod reread;
 mod revision;
 mod row_key;
 mod server;
@@ -54,8 +58,10 @@ use events::Events;
 use gap::Gap;
 use history::History;
 use key_history::KeyHistory;
+use migration::Migrations;
 use offset::{Lsn, Offset, Stored};
 use options::{Options, PublicationMode, SnapshotMode};
+pub(super) use original::{Original, Originals, has_passed};
 use revision::Revision;
 use server::Server;
 use slot::SlotState;
@@ -105,13 +111,27 @@ impl Source for PostgresSource {
     ) -> Result<PostgresSource> {
         let options = Arc::new(Options::new(settings)?);
         let mut server = Server::connect(options.clone(), context).await?;
-        let stored = stored_offset(&server, offsets)?;
+        let stored = stored_offset(&server, &offsets)?;
+        let has_begun = !matches!(
+            stored,
+            None | Some(Stored::Claim {
+                is_repeat: false,
+                ..
+            })
+        );
+        server.copies = Migrations::copies(&options, &offsets, has_begun)?;
         let beginning = match options.streams() {
             true => begin_with_changes(&mut server, stored).await?,
             false => begin_without_changes(&mut server, stored).await?,
         };
         let mut events = Events::new(options, beginning.offset, &uuid::Uuid::new_v4().to_string());
         events.awaits_new_snapshot = beginning.repeats_snapshot;
+        if server.options.streams() {
+            Migrations::start(&mut server, &mut events, &offsets, has_begun).await?;
+        }
+        if beginning.needs_slot || beginning.repeats_snapshot {
+            events.migrations.begin_snapshot();
+        }
         Ok(PostgresSource {
             server,
             events,
@@ -183,7 +203,12 @@ impl Source for PostgresSource {
             let tables = offset.backlog.requests.len() as i64;
             server.context.gauge("incremental_snapshot_tables", tables);
         }
-        let batch = Batch::of(std::mem::take(&mut events.records));
+        server
+            .context
+            .gauge("tables_to_copy", events.migrations.waiting() as i64);
+        let mut batch = Batch::of(std::mem::take(&mut events.records));
+        batch.offsets = events.migrations.take_offsets();
+        batch.set_changes = std::mem::take(&mut events.migrations.key_changes);
         Ok(batch
             .with_offset(server.options.partition(), offset.to_properties())
             .on_commit(server.confirmation(offset.lsn)))
@@ -194,6 +219,9 @@ impl Source for PostgresSource {
     }
 
     fn check_offset(partition: &Properties, offset: &Properties) -> Result<()> {
+        if Migrations::check_offset(partition, offset)? {
+            return Ok(());
+        }
         if !partition.get("server").is_some_and(|it| it.is_string()) || partition.len() != 1 {
             return Err(Error::fatal(
                 r#"the partition must be {"server": "<topic.prefix>"}"#,
@@ -346,7 +374,7 @@ async fn begin_without_changes(server: &mut Server, stored: Option<Stored>) -> R
     })
 }
 
-fn stored_offset(server: &Server, offsets: SourceOffsets) -> Result<Option<Stored>> {
+fn stored_offset(server: &Server, offsets: &SourceOffsets) -> Result<Option<Stored>> {
     let partition = server.options.partition();
     let Some((_, offset)) = offsets.iter().find(|(it, _)| *it == partition) else {
         return Ok(None);

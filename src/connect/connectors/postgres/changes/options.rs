@@ -5,7 +5,7 @@ use std::time::Duration;
 use klamm_connect::{ConfigError, Properties, Result, Settings, Text};
 use klamm_transforms::Pattern;
 
-use super::keys::UNICODE_TOPICS;
+use super::keys::{EXACT, UNICODE_TOPICS};
 use super::masks::Masks;
 use super::names::{self, Adjustment, Filter};
 use super::types::Modes;
@@ -42,6 +42,10 @@ pub struct Options {
     skipped_operations: Vec<String>,
     pub skips_unchanged: bool,
     pub snapshot_mode: SnapshotMode,
+    /// `klamm.exact`, if it is set.
+    pub exact: Option<bool>,
+    /// Whether a connector that doesn't set it may copy tables again, since the config asks for nothing else.
+    pub may_copy: bool,
     pub modes: Modes,
     pub schema_names: Adjustment,
     pub field_names: Adjustment,
@@ -94,7 +98,7 @@ impl Options {
             name => name.into(),
         };
         let endpoint = endpoint(settings);
-        Ok(Options {
+        let mut options = Options {
             prefix: prefix.into(),
             delimiter: delimiter.into(),
             escapes_topics: settings.text("topic.naming.strategy") == UNICODE_TOPICS,
@@ -133,13 +137,19 @@ impl Options {
                 "when_needed" => SnapshotMode::WhenNeeded,
                 _ => SnapshotMode::Never,
             },
+            exact: settings.text(EXACT).parse().ok(),
+            may_copy: settings.is_defaulted("skipped.operations"),
             modes: Modes::new(settings)?,
             schema_names: adjustment(settings.text("schema.name.adjustment.mode")),
             field_names: match settings.text("field.name.adjustment.mode") {
                 "none" if settings.boolean("sanitize.field.names") => Adjustment::Avro,
                 mode => adjustment(mode),
             },
-            on_bad_value: on_failure(settings.text("event.converting.failure.handling.mode")),
+            on_bad_value: on_failure(choice(
+                settings,
+                "event.converting.failure.handling.mode",
+                "fail",
+            )),
             on_bad_row: on_failure(settings.text("event.processing.failure.handling.mode")),
             has_tombstones: settings.boolean("tombstones.on.delete"),
             has_transaction_events: settings.boolean("provide.transaction.metadata"),
@@ -160,7 +170,26 @@ impl Options {
             signal_interval: settings.duration_ms("signal.poll.interval.ms"),
             masks: Masks::new(settings)?,
             chunk_rows: settings.integer("incremental.snapshot.chunk.size"),
-        })
+        };
+        let has_all_rows = !matches!(
+            options.snapshot_mode,
+            SnapshotMode::Never | SnapshotMode::InitialOnly
+        ) && !["c", "u", "d"]
+            .iter()
+            .any(|operation| options.skips(operation));
+        options.may_copy &= has_all_rows;
+        match options.is_exact() && !has_all_rows {
+            true => Err(ConfigError::new(
+                EXACT,
+                "needs a snapshot.mode with both a snapshot and changes, and none of c, u and d in skipped.operations",
+            )),
+            false => Ok(options),
+        }
+    }
+
+    /// Whether the task fails rather than let a topic differ from its table.
+    pub fn is_exact(&self) -> bool {
+        self.exact == Some(true)
     }
 
     /// Identifies the connector's only offset.
@@ -206,6 +235,14 @@ impl Options {
             true => names::topic(&names::escaped(&name)),
             false => names::topic(&name),
         }
+    }
+}
+
+/// The value of a key whose default is another one with `klamm.exact=true`.
+pub fn choice<'a>(settings: &'a Settings, key: &str, if_exact: &'a str) -> &'a str {
+    match settings.is_defaulted(key) && settings.text(EXACT) == "true" {
+        true => if_exact,
+        false => settings.text(key),
     }
 }
 

@@ -48,6 +48,11 @@ impl Published {
         Ok(published)
     }
 
+    /// Whether changes come under the name of this table.
+    pub fn has(&self, oid: u32) -> bool {
+        self.0.contains_key(&oid)
+    }
+
     /// The tables under whose names a table's changes come: itself, one of which it is a partition, or its partitions.
     pub fn carriers<'a>(&self, table: &'a Listed, tables: &'a [Listed]) -> Vec<&'a Listed> {
         if self.0.contains_key(&table.oid) {

@@ -134,6 +134,13 @@ impl Revision {
             };
         }
         captured.retain(|it| named.contains(&it.oid) && !kept.contains(&it.oid));
+        // A table that is copied again needs none of its earlier changes.
+        captured.retain(|table| {
+            !(server.copies
+                && options
+                    .snapshots(&table.schema, &table.name)
+                    .unwrap_or(false))
+        });
         Ok(enumerate(captured.into_iter()).map(|names| {
             describe(&format!(
                 "lacked the tables that have replaced {names}, and must include them"

@@ -38,6 +38,8 @@ pub struct Server {
     pub ticks: Interval,
     /// The publication's revision and the digest of all tables' names, as of the last check of the publication.
     pub checked: Option<(Revision, String)>,
+    /// Whether the connector copies tables again after their migrations.
+    pub copies: bool,
     /// The position of the last committed offset.
     committed: Arc<AtomicU64>,
 }
@@ -58,6 +60,7 @@ impl Server {
             context,
             connection,
             checked: None,
+            copies: false,
             committed: Arc::default(),
         })
     }

@@ -228,6 +228,7 @@ impl Snapshot {
         let mut definition =
             catalog::describe(&mut self.session, listed.oid, &listed.schema, &listed.name).await?;
         self.published.narrow(listed.oid, &mut definition);
+        events.check_generated_columns(&definition)?;
         let table = events.table(definition)?;
         let (order, condition) = match cursor {
             None => (Order::choose(&table), "true".into()),

@@ -7,7 +7,8 @@ use klamm_connect::{Error, Result};
 use tokio::time::{Instant, Interval, sleep_until};
 
 use super::events::Events;
-use super::incremental::{Incremental, signal};
+use super::incremental::{Chunk, Incremental, signal};
+use super::migration::{self, Copier};
 use super::offset::{Lsn, Offset};
 use super::options::FOREVER;
 use super::pgoutput::{self, Change, Message};
@@ -27,6 +28,9 @@ pub struct Stream {
     tables: HashMap<u32, Option<Streamed>>,
     topics: Topics,
     incremental: Incremental,
+    copier: Copier,
+    /// The table that the last message has described.
+    described: Option<u32>,
     heartbeats: Interval,
     signal_polls: Interval,
     /// The position of the last batch.
@@ -48,7 +52,9 @@ impl Stream {
             until,
             tables: HashMap::new(),
             topics: Topics::default(),
-            incremental: Incremental::resume(server, &from.backlog).await?,
+            incremental: Incremental::resume(&from.backlog),
+            copier: Copier::default(),
+            described: None,
             heartbeats,
             signal_polls: ticks(
                 server
@@ -89,7 +95,9 @@ impl Stream {
             }
             has_chunk = has_chunk || self.step_snapshot(server, events).await?;
             let has_moved = self.reported != Some(events.position.offset.lsn);
-            if events.records.is_empty() && !(has_chunk || self.is_report_due && has_moved) {
+            let has_news =
+                has_chunk || !events.warnings.is_empty() || self.is_report_due && has_moved;
+            if events.records.is_empty() && !has_news {
                 self.is_report_due = false;
                 self.wait(server, events).await?;
             } else if bytes >= BATCH_BYTES
@@ -107,7 +115,9 @@ impl Stream {
 
     /// An incremental snapshot waits for the end of a full one.
     async fn step_snapshot(&mut self, server: &mut Server, events: &mut Events) -> Result<bool> {
-        Ok(self.until.is_none() && self.incremental.step(server, events).await?)
+        Ok(self.until.is_none()
+            && (self.incremental.step(server, events).await?
+                | self.copier.step(server, events).await?))
     }
 
     /// A busy stream never waits, so it looks at the clock here.
@@ -127,7 +137,8 @@ impl Stream {
     }
 
     async fn wait(&mut self, server: &mut Server, events: &mut Events) -> Result<()> {
-        let deadline = self.incremental.deadline();
+        let windows = [&self.incremental.window, &self.copier.window];
+        let deadline = windows.iter().filter_map(|window| window.deadline()).min();
         tokio::select! {
             biased;
             _ = server.ticks.tick() => self.tick(server, events).await,
@@ -161,7 +172,8 @@ impl Stream {
         let offset = &mut events.position.offset;
         follow_publication(server, offset).await?;
         offset.row_keys.look_at_all(server, offset.lsn).await?;
-        server.measure(offset.lsn).await
+        server.measure(offset.lsn).await?;
+        migration::look(server, events).await
     }
 
     async fn handle(
@@ -175,6 +187,11 @@ impl Stream {
         if let Some(witness) = Witness::of(&message, lsn, offset.lsn) {
             offset.witness = witness;
         }
+        let previous = match &message {
+            Message::Relation(relation) => self.described.replace(relation.oid),
+            Message::Type | Message::KeepAlive { .. } => None,
+            _ => self.described.take(),
+        };
         match message {
             Message::KeepAlive { wants_reply } => {
                 events.position.keep_alive(lsn);
@@ -196,6 +213,7 @@ impl Stream {
                 if !Revision::of_table(server, oid).await?.is_part_of(offset) {
                     follow_publication(server, offset).await?;
                 }
+                migration::look_at_relation(server, events, &relation, previous).await?;
                 self.tables
                     .insert(oid, Streamed::describe(server, events, relation).await?);
             }
@@ -206,12 +224,12 @@ impl Stream {
             }
             Message::Truncate { tables } if events.position.change(lsn, "TRUNCATE") => {
                 for oid in tables {
-                    if let Some(chunk) = self.incremental.touch(events, oid) {
+                    for chunk in touch(&mut self.incremental, &mut self.copier, events, oid) {
                         chunk.is_stale = true;
                     }
-                    described(&mut self.tables, oid)?
-                        .into_iter()
-                        .for_each(|streamed| streamed.truncate(events, lsn));
+                    if let Some(streamed) = described(&mut self.tables, oid)? {
+                        streamed.truncate(events, lsn)?;
+                    }
                 }
             }
             Message::Logical {
@@ -235,7 +253,7 @@ impl Stream {
         let Some(streamed) = described(&mut self.tables, oid)? else {
             return Ok(());
         };
-        if let Some(chunk) = self.incremental.touch(events, oid) {
+        for chunk in touch(&mut self.incremental, &mut self.copier, events, oid) {
             chunk.apply(&streamed.table.definition, &change);
         }
         let is_signal = server.options.reads_signal_table
@@ -250,6 +268,20 @@ impl Stream {
         }
         streamed.change(server, events, lsn, change).await
     }
+}
+
+/// Notes that the current transaction changes a table, and returns that table's chunks.
+fn touch<'a>(
+    incremental: &'a mut Incremental,
+    copier: &'a mut Copier,
+    events: &Events,
+    table: u32,
+) -> impl Iterator<Item = &'a mut Chunk> + use<'a> {
+    let windows = [&mut incremental.window, &mut copier.window];
+    windows
+        .map(|window| window.touch(events, table))
+        .into_iter()
+        .flatten()
 }
 
 fn described(

@@ -6,7 +6,8 @@ use super::catalog;
 use super::events::Events;
 use super::offset::{Cursor, Lsn};
 use super::order::{self, Order};
-use super::pgoutput::{Cell, Change, Relation};
+use super::pgoutput::{Cell, Change, Identity, Relation};
+use super::reread::Rereader;
 use super::row_key::{self, Doubt};
 use super::server::Server;
 use super::table::Table;
@@ -19,6 +20,11 @@ pub struct Streamed {
     doubt: Option<Doubt>,
     /// Stands for the key with which it was described, unless that was in doubt.
     settled_key: Option<String>,
+    /// Whether the table is copied again after a migration.
+    is_copied: bool,
+    /// Whether updates and deletes say which key their row had.
+    has_old_keys: bool,
+    rereader: Rereader,
 }
 
 /// Which rows of a table are in its topic. The snapshot will read the others as they are after this stream.
@@ -53,9 +59,22 @@ impl Streamed {
         let mut logged =
             catalog::describe_relation(&mut server.connection, &relation, current.clone()).await?;
         let doubt = row_key::restore(server, events, &relation, &current, &mut logged).await?;
+        events.check_generated_columns(&current)?;
+        let table = events.table(logged)?;
+        let is_logged = |name: &str| {
+            relation
+                .columns
+                .iter()
+                .any(|column| column.name == name && column.is_identity)
+        };
+        let has_old_keys = relation.identity == Identity::Full
+            || table.key_columns().all(|column| is_logged(&column.name));
         Ok(Some(Streamed {
+            is_copied: events.migrations.is_copied(&table.definition),
+            has_old_keys,
+            rereader: Rereader::new(events),
             relation,
-            table: events.table(logged)?,
+            table,
             coverage,
             doubt,
             settled_key: settled_key(events, oid).map(Into::into),
@@ -97,13 +116,68 @@ impl Streamed {
             }
             _ => Some(change),
         };
-        if let Some(Change::Insert(cells)) = &change {
+        match change {
+            Some(change) => self.write(server, events, lsn, change).await,
+            None => Ok(()),
+        }
+    }
+
+    async fn write(
+        &mut self,
+        server: &mut Server,
+        events: &mut Events,
+        lsn: Lsn,
+        mut change: Change,
+    ) -> Result<()> {
+        let (table, rereader) = (&self.table, &mut self.rereader);
+        let lacks_old_key = !self.has_old_keys && !matches!(change, Change::Insert(_));
+        if self.is_copied && events.options.is_exact() {
+            let has_lost_key =
+                table.key_columns().len() == 0 && events.migrations.has_keys(&table.definition);
+            if self.doubt.is_some() || lacks_old_key || has_lost_key {
+                events.migrations.miss(
+                    &table.definition,
+                    "the key of one of its changes is unknown",
+                );
+                return Ok(());
+            }
+        } else if lacks_old_key {
+            events.differ_once(format!(
+                "the log doesn't show when a row of {} gets another key, \
+                 so its topic would keep the old one: give it REPLICA IDENTITY FULL",
+                table.full_name
+            ))?;
+        }
+        let shared_key = (table.definition.is_key_deferrable)
+            .then(|| rereader.shared_key(events, table, &change));
+        if self.is_copied {
+            match rereader.fill_in(server, events, table, change).await? {
+                Some(rest) => change = rest,
+                None => return Ok(()),
+            }
+        }
+        if let Change::Insert(cells) = &change {
             self.check_completeness(events, cells)?;
         }
-        match (change, &self.doubt) {
-            (None, _) => Ok(()),
-            (Some(change), Some(doubt)) if !doubt.admits(events, &self.table, &change)? => Ok(()),
-            (Some(change), _) => events.change(&mut self.table, lsn, &change),
+        match &self.doubt {
+            Some(doubt) if !doubt.admits(events, &self.table, &change)? => return Ok(()),
+            _ => events.change(&mut self.table, lsn, &change)?,
+        }
+        match shared_key.flatten() {
+            Some(key) if self.is_copied => {
+                match self.rereader.row(server, events, &self.table, key).await? {
+                    Some(cells) => events.read(&mut self.table, &cells, "incremental", None),
+                    None => Ok(()),
+                }
+            }
+            Some(_) => {
+                events.migrations.miss(
+                    &self.table.definition,
+                    "its rows may have taken each other's deferrable keys",
+                );
+                Ok(())
+            }
+            None => Ok(()),
         }
     }
 
@@ -161,13 +235,13 @@ impl Streamed {
         })
     }
 
-    pub fn truncate(&self, events: &mut Events, lsn: Lsn) {
+    pub fn truncate(&mut self, events: &mut Events, lsn: Lsn) -> Result<()> {
         match (&self.coverage, &mut events.position.offset.cursor) {
-            (Coverage::None, _) => return,
+            (Coverage::None, _) => return Ok(()),
             (Coverage::UpToCursor(_), Some(cursor)) => cursor.count = 0,
             _ => {}
         }
-        events.truncate(&self.table, lsn);
+        events.truncate(&mut self.table, lsn)
     }
 }
 

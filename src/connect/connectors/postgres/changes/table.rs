@@ -3,17 +3,20 @@
 use std::sync::Arc;
 
 use klamm_connect::{Data, Error, Field, Result, Schema, Struct, Text, Type, Value};
+use serde::{Deserialize, Serialize};
 
 use super::events::schemas::Schemas;
 use super::masks::Mask;
+use super::migration::Stamp;
 use super::offset::Version;
 use super::options::{OnFailure, Options};
 use super::pgoutput::Cell;
 use super::types::{self, Codec, DataType};
 
 /// What the server says of a table.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Definition {
+    pub oid: u32,
     pub schema: String,
     pub name: String,
     pub columns: Vec<Column>,
@@ -21,16 +24,25 @@ pub struct Definition {
     pub key: Vec<String>,
     /// The columns of the replica identity's index, or else of the primary key.
     pub identity: Vec<String>,
+    /// Whether the replica identity is the whole row instead.
+    pub has_full_identity: bool,
+    /// Whether rows may share a key until their statement or transaction ends.
+    pub is_key_deferrable: bool,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Column {
+    /// It outlasts the name. 0 if it isn't known.
+    pub number: u16,
     pub name: String,
     pub data_type: DataType,
     pub is_nullable: bool,
     /// As an SQL expression.
     pub default: Option<String>,
     pub is_generated: bool,
+    /// Whether values lack it, whatever the config says.
+    pub is_left_out: bool,
+    #[serde(skip)]
     pub version: Version,
 }
 
@@ -52,17 +64,28 @@ impl Definition {
         }
         Ok(key)
     }
+
+    /// The positions of the columns that a record's key has.
+    pub fn key_positions(&self, options: &Options) -> Result<Vec<usize>> {
+        let mut key = self.configured_key(options)?;
+        if key.is_empty() {
+            key.extend(self.key.iter().filter_map(|name| self.position(name)));
+        }
+        Ok(key)
+    }
 }
 
 impl Column {
     /// A column of which nothing else is known.
     pub fn new(name: &str, data_type: DataType) -> Column {
         Column {
+            number: 0,
             name: name.into(),
             data_type,
             is_nullable: true,
             default: None,
             is_generated: false,
+            is_left_out: false,
             version: Version::default(),
         }
     }
@@ -78,6 +101,8 @@ pub struct Table {
     pub envelope: Schema,
     /// The full names of the columns that are left out for their types.
     pub unknown_columns: Vec<String>,
+    /// `None` until its topic has its layout.
+    pub stamp: Option<Stamp>,
     value: Layout,
     key: Layout,
     /// With the positions of their fields in `value`.
@@ -109,7 +134,7 @@ impl Table {
             .collect();
         let (mut values, mut unknown_columns) = (Vec::new(), Vec::new());
         for (index, name) in names.iter().enumerate() {
-            if options.columns.includes(name)? {
+            if options.columns.includes(name)? && !definition.columns[index].is_left_out {
                 match Codec::of(&definition.columns[index].data_type, &options.modes) {
                     Some(codec) => values.push((index, codec)),
                     None => unknown_columns.push(name.clone()),
@@ -124,15 +149,7 @@ impl Table {
                 .choose(&names[*index], data_type, &mut codec.schema)?;
             masks.extend(mask.map(|it| (field, it)));
         }
-        let mut keys = definition.configured_key(&options)?;
-        if keys.is_empty() {
-            keys.extend(
-                definition
-                    .key
-                    .iter()
-                    .filter_map(|name| definition.position(name)),
-            );
-        }
+        let keys = definition.key_positions(&options)?;
         // Different rows would share a key without its columns of unknown types.
         let keys = keys.into_iter().map(|index| {
             (
@@ -151,6 +168,7 @@ impl Table {
             envelope: schemas.envelope(named("Envelope"), &value.schema),
             topic: topic.into(),
             unknown_columns,
+            stamp: None,
             definition,
             value,
             key,
@@ -168,6 +186,70 @@ impl Table {
             .iter()
             .chain(&self.key.columns)
             .any(|(index, _)| *index == column)
+    }
+
+    /// The fields of `before` and `after`, with their columns.
+    pub fn fields(&self) -> impl Iterator<Item = (&Column, &Field)> {
+        let columns = self.value.columns.iter();
+        let columns = columns.map(|(index, _)| &self.definition.columns[*index]);
+        columns.zip(self.value.schema.fields())
+    }
+
+    pub fn key_schema(&self) -> &Schema {
+        &self.key.schema
+    }
+
+    pub fn key_columns(&self) -> impl ExactSizeIterator<Item = &Column> {
+        let columns = self.key.columns.iter();
+        columns.map(|(index, _)| &self.definition.columns[*index])
+    }
+
+    /// Whether the log has the old key of a row that is updated or deleted.
+    pub fn has_logged_key(&self) -> bool {
+        let Definition {
+            identity,
+            has_full_identity,
+            ..
+        } = &self.definition;
+        *has_full_identity
+            || self
+                .key_columns()
+                .all(|column| identity.contains(&column.name))
+    }
+
+    /// The text of each of the key's columns. `None` if there are none, or if the row lacks one.
+    pub fn key_texts(&self, cells: &[Cell]) -> Option<Vec<Text>> {
+        let texts = self
+            .key
+            .columns
+            .iter()
+            .map(|(index, _)| match cells.get(*index)? {
+                Cell::Text(text) => Some(text.clone()),
+                _ => None,
+            });
+        texts
+            .collect::<Option<Vec<_>>>()
+            .filter(|texts| !texts.is_empty())
+    }
+
+    /// A row that has only this key. `None` if the key has another number of columns.
+    pub fn cells_of_key(&self, key: &[Text]) -> Option<Vec<Cell>> {
+        let mut cells = vec![Cell::Null; self.definition.columns.len()];
+        for ((index, _), text) in self.key.columns.iter().zip(key) {
+            cells[*index] = Cell::Text(text.clone());
+        }
+        (key.len() == self.key.columns.len()).then_some(cells)
+    }
+
+    /// Whether each value of the row fits its field.
+    pub fn can_hold(&self, cells: &[Cell]) -> bool {
+        self.value
+            .columns
+            .iter()
+            .all(|(index, codec)| match cells.get(*index) {
+                Some(Cell::Text(text)) => codec.parse(text).is_some(),
+                _ => true,
+            })
     }
 
     /// Whether the row has a value of an enum that the schema doesn't list.

@@ -6,6 +6,7 @@ use klamm_connect::{
     ConfigError, Connector, Data, Error, Key, Plugin, Positions, Record, Reporter, Result, Sandbox,
     Settings, Sink, TaskContext, TopicPartition, Value, async_trait,
 };
+use klamm_value::DELETES_FOLLOW;
 
 use super::keys::{DATE_ORDER, OFFSETS_TABLE, PLACEHOLDER};
 use super::{PostgresSink, SINK};
@@ -57,7 +58,7 @@ const RENAMED: [(&str, &str); 5] = [
 ];
 
 /// The same settings for Confluent's sink.
-fn translate(settings: &Settings) -> Result<Settings, ConfigError> {
+pub fn translate(settings: &Settings) -> Result<Settings, ConfigError> {
     let mut config = settings.with_prefix("");
     config.retain(|name, _| SINK.plugin.key(name).is_some_and(|it| it.name == name));
     for (own, other) in RENAMED {
@@ -124,7 +125,9 @@ impl EventSink {
         };
         let name = record.value.schema.as_ref().map(|it| it.name());
         let is_event = name.is_some_and(|name| {
-            name.map_or(value.get("after").is_some(), |it| it.ends_with(".Envelope"))
+            name.map_or(value.get("after").is_some(), |name| {
+                name.rsplit('.').next() == Some("Envelope")
+            })
         });
         let operation = value.get("op").and_then(Value::as_str).filter(|_| is_event);
         match (operation, value.get("after")) {
@@ -133,6 +136,14 @@ impl EventSink {
                 .is_some_and(|it| it.ends_with("SchemaChangeValue")) =>
             {
                 return skip("schema changes are skipped");
+            }
+            (Some("t"), _)
+                if record
+                    .headers
+                    .iter()
+                    .any(|header| header.name == DELETES_FOLLOW) =>
+            {
+                return Ok(false);
             }
             (Some("t"), _) => return skip("truncations are skipped"),
             (Some("d"), _) => record.value = Data::default(),
@@ -156,9 +167,9 @@ impl EventSink {
 impl Sink for EventSink {
     async fn start(settings: &Settings, context: TaskContext) -> Result<EventSink> {
         let context = context.clone().with_reporter(Arc::new(Rewording(context)));
-        Ok(EventSink(
-            PostgresSink::start(&translate(settings)?, context).await?,
-        ))
+        let mut sink = PostgresSink::start(&translate(settings)?, context).await?;
+        sink.options.takes_events = true;
+        Ok(EventSink(sink))
     }
 
     async fn open(&mut self, partitions: &[TopicPartition]) -> Result<Positions> {

@@ -30,6 +30,11 @@ enum Place {
 }
 
 impl Field {
+    /// The type of a new column for it.
+    pub fn column_type(&self) -> String {
+        self.meaning.column_type(&self.schema)
+    }
+
     /// Its value in a record that has the schemas from which it was selected.
     pub fn value<'a>(&self, record: &'a Record) -> Result<Cow<'a, Value>> {
         let within = |whole: &'a Value, index| match (whole, index) {
@@ -97,6 +102,11 @@ impl Selection {
                 _ => Unit::Micros,
             },
         })
+    }
+
+    /// Whether a field of the value with this name is written.
+    pub fn allows(&self, name: &str) -> bool {
+        self.allowed.is_empty() || self.allowed.iter().any(|allowed| allowed == name)
     }
 
     /// Fails for a record that lacks the key which the config needs.
@@ -197,10 +207,9 @@ impl Selection {
             return Ok(Vec::new());
         }
         let schema = required(&record.value.schema, "value")?;
-        let is_allowed = |name| self.allowed.is_empty() || self.allowed.iter().any(|it| it == name);
         match schema.kind() {
             Type::Struct(_) => Ok(parts(schema, Place::Value)
-                .filter(|(name, ..)| is_allowed(*name))
+                .filter(|(name, ..)| self.allows(name))
                 .collect()),
             Type::String => {
                 let schema = schema.clone().optional();

@@ -96,6 +96,8 @@ pub struct Options {
     pub deletes: bool,
     pub creates_tables: bool,
     pub adds_columns: bool,
+    /// Whether all records are taken for rows of another database's table.
+    pub takes_events: bool,
     pub batch_size: usize,
     /// `None` replaces null only where the column can't hold it.
     pub replaces_null: Option<bool>,
@@ -134,6 +136,7 @@ impl Options {
             deletes,
             creates_tables: settings.boolean("auto.create"),
             adds_columns: settings.boolean("auto.evolve"),
+            takes_events: false,
             batch_size: settings.integer::<usize>("batch.size").max(1),
             replaces_null: settings.text("replace.null.with.default").parse().ok(),
             placeholder: (!placeholder.is_empty()).then(|| Placeholder::new(placeholder)),
@@ -141,5 +144,10 @@ impl Options {
             warnings: Warnings::default(),
             hides_values: settings.boolean("trim.sensitive.log"),
         })
+    }
+
+    /// Whether the tables are copies that the sink may change.
+    pub fn follows_migrations(&self) -> bool {
+        self.adds_columns && self.deletes && self.mode == InsertMode::Upsert
     }
 }

@@ -3,14 +3,17 @@
 //! The `Planner` turns each record into one statement with parameters. A batch of them is sent in one round trip and
 //! in the order of the records, in a transaction that also advances the `Offsets`.
 
+mod copies;
 mod debezium;
 mod fields;
 mod keys;
+mod layouts;
 mod names;
 mod offsets;
 mod placeholder;
 mod plan;
 mod spelling;
+mod statement;
 mod suspects;
 mod table;
 #[cfg(test)]
@@ -20,6 +23,7 @@ mod time;
 mod transaction;
 mod types;
 mod url;
+mod widening;
 
 use std::collections::BTreeSet;
 
@@ -29,10 +33,13 @@ use klamm_connect::{
 };
 
 use super::connection::{Connection, SqlError, VALIDATION_LOGIN_TIMEOUT, is_about_password};
+use super::markers::LayoutMark;
+pub(super) use copies::Copies;
 pub use debezium::DEBEZIUM_SINK;
 use keys::Options;
+use layouts::Layouts;
 use offsets::Offsets;
-use plan::{Batch, Planner};
+use plan::{Batch, Planner, Turn};
 use suspects::Suspects;
 use transaction::{Constraints, Refusal};
 
@@ -47,34 +54,86 @@ struct PostgresSink {
     options: Options,
     connection: Connection,
     offsets: Offsets,
+    following: Following,
     has_warned_of_missing_rows: bool,
 }
 
+/// How the transaction of a batch has ended.
+enum Attempt {
+    Committed,
+    /// By a deferred constraint.
+    Violated(SqlError),
+    /// Another task has changed a table, so the batch has to be planned again.
+    Outdated,
+}
+
+/// Whether the sink follows the migrations of marked records.
+enum Following {
+    No,
+    /// It hasn't had such a record yet.
+    Undecided,
+    Yes(Layouts),
+}
+
 impl PostgresSink {
+    /// Most sinks never need the table of layouts, and some may not create it.
+    async fn prepare_layouts(&mut self, records: &[Record]) -> Result<()> {
+        if matches!(self.following, Following::Undecided)
+            && records
+                .iter()
+                .any(|record| LayoutMark::text_in(record).is_some())
+        {
+            self.following =
+                match Layouts::new(&mut self.connection, &self.options.offsets_table).await {
+                    Ok(layouts) => Following::Yes(layouts),
+                    Err(error) if error.kind() == ErrorKind::Retriable => return Err(error),
+                    Err(error) => {
+                        self.context.warn(&format!(
+                            "columns won't be renamed or dropped with those of the source: {error}"
+                        ));
+                        Following::No
+                    }
+                };
+        }
+        Ok(())
+    }
+
     /// Writes the first records, and returns how many.
     async fn put_batch(&mut self, records: &[Record]) -> Result<usize> {
-        let mut planner = Planner::new(&self.options, self.offsets.table_id());
+        let layouts = match &self.following {
+            Following::Yes(layouts) => Some(layouts),
+            _ => None,
+        };
+        let mut planner = Planner::new(&self.options, self.offsets.table_id(), layouts);
         let (mut positions, mut count) = (Positions::new(), 0);
         while let Some(record) = records.get(count).filter(|_| !planner.is_full()) {
-            count += 1;
             match planner.add(record, &mut self.connection).await {
+                Ok(Turn::NextBatch) => break,
+                Ok(Turn::Taken) => {}
                 Err(error) if error.kind() == ErrorKind::Data => {
                     self.context.reject(record, error).await?;
                 }
-                result => result?,
+                Err(error) => return Err(error),
             }
+            count += 1;
             if let Some(origin) = &record.origin {
                 positions.insert(origin.partition.clone(), origin.offset + 1);
             }
         }
-        self.commit(&planner.finish(), &positions).await?;
-        Ok(count)
+        match self.commit(&planner.finish(), &positions).await? {
+            Attempt::Outdated => Ok(0),
+            _ => Ok(count),
+        }
     }
 
     /// A deferred constraint fails only at the end. Then the batch is written again, without the changes that are to blame.
-    async fn commit(&mut self, batch: &Batch<'_>, positions: &Positions) -> Result<()> {
+    async fn commit(&mut self, batch: &Batch<'_>, positions: &Positions) -> Result<Attempt> {
         let (mut rejected, mut suspects) = (BTreeSet::new(), Suspects::default());
-        while let Some(violation) = self.try_to_commit(batch, &rejected, positions).await? {
+        loop {
+            let violation = match self.try_to_commit(batch, &rejected, positions).await? {
+                Attempt::Violated(violation) => violation,
+                attempt => return Ok(attempt),
+            };
             let culprits =
                 (suspects.blame(&mut self.connection, batch, &rejected, &violation)).await?;
             if culprits.is_empty() {
@@ -91,24 +150,32 @@ impl PostgresSink {
                 rejected.insert(index);
             }
         }
-        Ok(())
     }
 
-    /// Returns the violation of a deferred constraint, if one has prevented it.
     async fn try_to_commit(
         &mut self,
         batch: &Batch<'_>,
         rejected: &BTreeSet<usize>,
         positions: &Positions,
-    ) -> Result<Option<SqlError>> {
+    ) -> Result<Attempt> {
         transaction::begin(&mut self.connection, Constraints::AsDeclared).await?;
+        let holds = if self.context.tasks > 1 {
+            &batch.holds[..]
+        } else {
+            &[]
+        };
+        if !holds.is_empty() && self.connection.query(&holds.join("; ")).await?.len() < holds.len()
+        {
+            self.connection.query("ROLLBACK").await?;
+            return Ok(Attempt::Outdated);
+        }
         self.offsets
             .advance(&mut self.connection, positions)
             .await?;
         let outcome = transaction::apply(&mut self.connection, batch, rejected).await?;
         if !outcome.refused.is_empty() {
             if let Some(violation) = transaction::check(&mut self.connection).await? {
-                return Ok(Some(violation));
+                return Ok(Attempt::Violated(violation));
             }
         }
         // Before the commit, so that a crash can't lose a dead letter.
@@ -122,7 +189,7 @@ impl PostgresSink {
             self.offsets.committed(positions);
             self.warn_of_missing_rows(outcome.missed);
         }
-        Ok(violation)
+        Ok(violation.map_or(Attempt::Committed, Attempt::Violated))
     }
 
     fn explain(&self, refusal: Refusal) -> Error {
@@ -157,6 +224,11 @@ impl Sink for PostgresSink {
         let table = &options.offsets_table;
         Ok(PostgresSink {
             offsets: Offsets::new(&mut connection, table, &context.connector).await?,
+            following: if options.follows_migrations() {
+                Following::Undecided
+            } else {
+                Following::No
+            },
             context,
             options,
             connection,
@@ -169,6 +241,7 @@ impl Sink for PostgresSink {
     }
 
     async fn put(&mut self, records: Vec<Record>) -> Result<()> {
+        self.prepare_layouts(&records).await?;
         let mut rest = &records[..];
         while !rest.is_empty() {
             let count = self
@@ -183,7 +256,7 @@ impl Sink for PostgresSink {
     async fn flush(&mut self, positions: &mut Positions) -> Result<()> {
         match self.offsets.not_stored(positions) {
             changed if changed.is_empty() => Ok(()),
-            changed => self.commit(&Batch::default(), &changed).await,
+            changed => self.commit(&Batch::default(), &changed).await.map(drop),
         }
     }
 

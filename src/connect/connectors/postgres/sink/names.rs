@@ -15,7 +15,7 @@ const TOPIC: &str = "${topic}";
 pub struct Name(String);
 
 impl Name {
-    fn new(text: String) -> Result<Name> {
+    pub fn new(text: String) -> Result<Name> {
         let fault = match text.len() {
             0 => "is empty".into(),
             1..=NAME_BYTES_MAX if !text.contains('\0') => return Ok(Name(text)),
@@ -42,6 +42,16 @@ impl fmt::Display for Name {
 pub struct TableName {
     schema: Option<Name>,
     table: Name,
+}
+
+impl TableName {
+    /// A table in the same schema.
+    pub fn sibling(&self, table: &str) -> Result<TableName> {
+        Ok(TableName {
+            schema: self.schema.clone(),
+            table: Name::new(table.into())?,
+        })
+    }
 }
 
 impl fmt::Display for TableName {

@@ -4,16 +4,18 @@
 
 use std::collections::HashMap;
 
-use klamm_connect::{Error, ErrorKind, Record, Result, Schema, Text, Type};
+use klamm_connect::{Error, ErrorKind, Record, Result, Schema, Text};
+use klamm_model::join;
 
 use super::fields::Field;
 use super::keys::{InsertMode, Options};
+use super::layouts::{Layout, Layouts, Stored};
 use super::names::TableName;
-use super::placeholder;
-use super::table::{self, Column, Table};
-use super::text::{Encoder, count_bytes};
-use super::types::{Meaning, TargetKind};
-use crate::postgres::connection::Connection;
+use super::spelling::Locale;
+use super::statement::{Outcome, Plan};
+use super::table::{self, Table};
+use crate::postgres::connection::{Connection, identifier};
+use crate::postgres::markers::LayoutMark;
 
 /// A batch ends once its parameters have this many bytes.
 const BATCH_BYTES: usize = 8 * 1024 * 1024;
@@ -23,11 +25,13 @@ const BATCH_BYTES: usize = 8 * 1024 * 1024;
 pub struct Batch<'r> {
     pub statements: Vec<(Action, String)>,
     /// For each statement, its table and the indices of the key's parameters.
-    keys: Vec<(TableName, Vec<usize>)>,
+    pub keys: Vec<(TableName, Vec<usize>)>,
     /// In the order of the records.
     pub changes: Vec<Change<'r>>,
     /// The size of all parameters.
-    bytes: usize,
+    pub bytes: usize,
+    /// Queries that have a row unless another task has changed a table since the batch was planned.
+    pub holds: Vec<String>,
 }
 
 impl Batch<'_> {
@@ -60,32 +64,60 @@ pub enum Action {
     Delete,
 }
 
-/// The topic, the schemas of key and value, and whether the records are tombstones.
-type Shape = (Text, Option<Schema>, Option<Schema>, bool);
+/// What a record is known to be.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Origin {
+    /// Its schema's defaults mean what they say.
+    Unknown,
+    /// A row of another database's table. Its schema has only guesses as defaults.
+    Row,
+    /// A row with a [`LayoutMark`].
+    Marked,
+}
+
+/// Whether a record is in the batch.
+#[derive(PartialEq)]
+pub enum Turn {
+    Taken,
+    /// It changes its table, so the earlier records have to be committed first.
+    NextBatch,
+}
+
+/// The topic, the schemas of key and value, whether the records are tombstones, and their mark.
+type Shape = (Text, Option<Schema>, Option<Schema>, bool, Option<Text>);
+
+/// What becomes of the records of one shape.
+enum Planned {
+    Written(Plan),
+    /// Tombstones without a table, and records that later ones supersede.
+    Skipped,
+    NextBatch,
+}
 
 pub struct Planner<'a, 'r> {
     options: &'a Options,
     offsets_table: u32,
+    layouts: Option<&'a Layouts>,
     tables: HashMap<TableName, Table>,
-    /// `None` for tombstones whose table hasn't been created yet.
-    plans: HashMap<Shape, Result<Option<Plan>>>,
+    plans: HashMap<Shape, Result<Planned>>,
     batch: Batch<'r>,
 }
 
 impl<'a, 'r> Planner<'a, 'r> {
-    /// `offsets_table` is the OID of a table that records must not go to.
-    pub fn new(options: &'a Options, offsets_table: u32) -> Self {
+    /// `offsets_table` is the OID of a table that records must not go to. With `layouts` it follows marked migrations.
+    pub fn new(options: &'a Options, offsets_table: u32, layouts: Option<&'a Layouts>) -> Self {
         Planner {
             options,
             offsets_table,
+            layouts,
             tables: HashMap::new(),
             plans: HashMap::new(),
             batch: Batch::default(),
         }
     }
 
-    /// Adds a record's change, and creates or extends its table if necessary. After a data error it can continue.
-    pub async fn add(&mut self, record: &'r Record, connection: &mut Connection) -> Result<()> {
+    /// Adds a record's change, and creates or changes its table if necessary. After a data error it can continue.
+    pub async fn add(&mut self, record: &'r Record, connection: &mut Connection) -> Result<Turn> {
         let is_tombstone = record.value.value.is_null();
         if is_tombstone && !self.options.deletes {
             return Err(Error::data(
@@ -94,18 +126,36 @@ impl<'a, 'r> Planner<'a, 'r> {
         }
         self.options.selection.check_key(record)?;
         let (key, value) = (record.key.schema.clone(), record.value.schema.clone());
-        let shape = (record.topic.clone(), key, value, is_tombstone);
-        if !self.plans.contains_key(&shape) {
-            let plan = match self.plan(record, connection).await {
-                Err(error) if error.kind() != ErrorKind::Data => return Err(error),
-                plan => plan,
+        let shape = (
+            record.topic.clone(),
+            key,
+            value,
+            is_tombstone,
+            LayoutMark::text_in(record),
+        );
+        loop {
+            if !self.plans.contains_key(&shape) {
+                let mark = shape.4.as_deref().and_then(LayoutMark::parse);
+                let plan = match self.plan(record, mark, connection).await {
+                    Err(error) if error.kind() != ErrorKind::Data => return Err(error),
+                    plan => plan,
+                };
+                self.plans.insert(shape.clone(), plan);
+            }
+            let plan = match self.plans.get_mut(&shape).expect("it has been inserted") {
+                Ok(Planned::Written(plan)) => plan,
+                Ok(Planned::Skipped) => return Ok(Turn::Taken),
+                Ok(Planned::NextBatch) => return Ok(Turn::NextBatch),
+                Err(error) => return Err(error.clone()),
             };
-            self.plans.insert(shape.clone(), plan);
-        }
-        match self.plans.get_mut(&shape).expect("it has been inserted") {
-            Ok(Some(plan)) => plan.add(record, self.options, &mut self.batch),
-            Ok(None) => Ok(()),
-            Err(error) => Err(error.clone()),
+            let Outcome::Needs(change) = plan.add(record, self.options, &mut self.batch)? else {
+                return Ok(Turn::Taken);
+            };
+            let name = plan.table.clone();
+            let table =
+                Table::change(connection, &name, &format!("ALTER TABLE {name} {change}")).await?;
+            self.tables.insert(name, table);
+            self.plans.clear();
         }
     }
 
@@ -117,10 +167,109 @@ impl<'a, 'r> Planner<'a, 'r> {
         self.batch
     }
 
-    async fn plan(&mut self, record: &Record, connection: &mut Connection) -> Result<Option<Plan>> {
+    async fn plan(
+        &mut self,
+        record: &Record,
+        mark: Option<LayoutMark>,
+        connection: &mut Connection,
+    ) -> Result<Planned> {
         let options = self.options;
         let fields = options.selection.fields(record, &options.naming)?;
         let name = options.naming.table(&record.topic)?;
+        let (Some(mark), Some(layouts)) = (&mark, self.layouts) else {
+            let schema_name = record.value.schema.as_ref().and_then(Schema::name);
+            let is_row = options.takes_events
+                || schema_name.is_some_and(|name| name.rsplit('.').next() == Some("Value"));
+            let origin = match (mark, is_row) {
+                (Some(_), _) => Origin::Marked,
+                (None, true) => Origin::Row,
+                (None, false) => Origin::Unknown,
+            };
+            return self
+                .plan_for_table(record, name, fields, origin, connection)
+                .await;
+        };
+        self.tables.remove(&name);
+        let stored = layouts.begin(connection, &name, mark).await?;
+        let planned = self
+            .plan_marked(record, &name, fields, (layouts, mark, stored), connection)
+            .await;
+        if planned.is_err() {
+            self.tables.remove(&name);
+        }
+        connection
+            .query(if planned.is_ok() {
+                "COMMIT"
+            } else {
+                "ROLLBACK"
+            })
+            .await?;
+        planned
+    }
+
+    /// Partitions are read independently, so the record may be older than the table's layout.
+    async fn plan_marked(
+        &mut self,
+        record: &Record,
+        name: &TableName,
+        mut fields: Vec<Field>,
+        (layouts, mark, stored): (&Layouts, &LayoutMark, Option<Stored>),
+        connection: &mut Connection,
+    ) -> Result<Planned> {
+        let (mut layout, mut version) = (Layout::of(&fields), mark.version);
+        let is_tombstone = record.value.value.is_null();
+        match &stored {
+            Some(stored) if is_tombstone => {
+                version = stored.version;
+                if !stored.layout.name_key(&mut fields)? {
+                    self.batch.holds.push(layouts.hold(name, mark, version));
+                    return Ok(Planned::Skipped);
+                }
+            }
+            Some(stored) if version < stored.version => return Ok(Planned::Skipped),
+            Some(stored) if version == stored.version => {
+                layout = layout.with_columns_of(&stored.layout)
+            }
+            Some(_) if !(self.batch.changes.is_empty() && self.batch.holds.is_empty()) => {
+                return Ok(Planned::NextBatch);
+            }
+            Some(stored) => {
+                let table = Table::describe(connection, name).await?;
+                let table = table.ok_or_else(|| {
+                    Error::retriable(format!("the table {name} has been dropped"))
+                })?;
+                let statements =
+                    stored.migration(name, &table, &layout, mark, &self.options.naming)?;
+                Table::migrate(connection, name, &statements).await?;
+                self.plans.clear();
+            }
+            None => {}
+        }
+        let planned = self
+            .plan_for_table(record, name.clone(), fields, Origin::Marked, connection)
+            .await?;
+        let is_stored = stored
+            .as_ref()
+            .is_some_and(|stored| stored.version == version && stored.layout == layout);
+        if !is_tombstone && !is_stored {
+            layouts.store(connection, name, mark, &layout).await?;
+        }
+        if stored.is_some() || !is_tombstone {
+            self.batch.holds.push(layouts.hold(name, mark, version));
+        }
+        Ok(planned)
+    }
+
+    async fn plan_for_table(
+        &mut self,
+        record: &Record,
+        name: TableName,
+        fields: Vec<Field>,
+        origin: Origin,
+        connection: &mut Connection,
+    ) -> Result<Planned> {
+        let is_tombstone = record.value.value.is_null();
+        let defaults = Some(&self.options.locale).filter(|_| origin == Origin::Unknown);
         let known = match self.tables.remove(&name) {
             None => Table::describe(connection, &name).await?,
             known => known,
@@ -130,22 +279,32 @@ impl<'a, 'r> Planner<'a, 'r> {
             None => {
                 self.check_creation(&record.topic, &name, connection)
                     .await?;
-                if record.value.value.is_null() {
-                    return Ok(None);
+                if is_tombstone {
+                    return Ok(Planned::Skipped);
                 }
                 // Later tombstones have a table now.
-                self.plans.retain(|_, plan| !matches!(plan, Ok(None)));
-                let sql = table::create(&name, &fields, &options.locale)?;
+                self.plans
+                    .retain(|_, plan| !matches!(plan, Ok(Planned::Skipped)));
+                let sql = table::create(&name, &fields, defaults)?;
                 Table::change(connection, &name, &sql).await?
             }
         };
         if !table.is_ordinary || table.id == self.offsets_table {
             return Err(Error::data(format!("{name} isn't a table for records")));
         }
-        let table = self.extend(table, &name, &fields, connection).await?;
-        let plan = Plan::new(&name, &table, fields);
+        let mut table = self
+            .extend(table, &name, &fields, defaults, connection)
+            .await?;
+        if origin != Origin::Unknown
+            && !is_tombstone
+            && self.options.adds_columns
+            && self.options.mode != InsertMode::Update
+        {
+            table = release(table, &name, &fields, connection).await?;
+        }
+        let plan = Plan::new(&name, &table, fields, origin);
         self.tables.insert(name, table);
-        plan.map(Some)
+        plan.map(Planned::Written)
     }
 
     async fn check_creation(
@@ -178,6 +337,7 @@ impl<'a, 'r> Planner<'a, 'r> {
         table: Table,
         name: &TableName,
         fields: &[Field],
+        defaults: Option<&Locale>,
         connection: &mut Connection,
     ) -> Result<Table> {
         let is_missing = |field: &&Field| !table.columns.contains_key(field.column.as_str());
@@ -187,7 +347,7 @@ impl<'a, 'r> Planner<'a, 'r> {
             Some(field) if field.is_key => "is part of the primary key",
             Some(_) if !self.options.adds_columns => "isn't added, since auto.evolve is false",
             Some(_) => {
-                let sql = table::add_columns(name, &missing, &self.options.locale)?;
+                let sql = table::add_columns(name, &missing, defaults)?;
                 return Table::change(connection, name, &sql).await;
             }
         };
@@ -198,177 +358,24 @@ impl<'a, 'r> Planner<'a, 'r> {
     }
 }
 
-/// How the records of one [`Shape`] are written.
-struct Plan {
-    table: TableName,
-    columns: Vec<(Field, Column)>,
-    /// By the indices of the columns with placeholders, and of the parameters in another time zone.
-    statements: HashMap<[Vec<usize>; 2], usize>,
-}
-
-impl Plan {
-    fn new(name: &TableName, table: &Table, fields: Vec<Field>) -> Result<Plan> {
-        let mut columns = Vec::new();
-        for field in fields {
-            let column = table.columns.get(field.column.as_str());
-            let column = column.ok_or_else(|| Error::retriable(format!("{name} has changed")))?;
-            if field.is_key || !column.is_generated {
-                columns.push((field, *column));
-            }
-        }
-        Ok(Plan {
-            table: name.clone(),
-            columns,
-            statements: HashMap::new(),
-        })
-    }
-
-    fn add<'r>(
-        &mut self,
-        record: &'r Record,
-        options: &Options,
-        batch: &mut Batch<'r>,
-    ) -> Result<()> {
-        let mut unchanged = Vec::new();
-        for (index, (field, _)) in self.columns.iter().enumerate() {
-            let value = field.value(record)?;
-            if !field.is_key && options.placeholder.as_ref().is_some_and(|it| it.is(&value)) {
-                unchanged.push(index);
-            }
-        }
-        let action = match options.mode {
-            _ if record.value.value.is_null() => Action::Delete,
-            InsertMode::Insert if !unchanged.is_empty() => {
-                return Err(placeholder::unavailable("insert.mode is insert"));
-            }
-            InsertMode::Upsert if !unchanged.is_empty() => Action::Patch,
-            mode => Action::Write(mode),
-        };
-        let inserts = matches!(
-            action,
-            Action::Write(InsertMode::Insert | InsertMode::Upsert)
-        );
-        let written = self
-            .columns
-            .iter()
-            .enumerate()
-            .filter(|(index, (field, column))| {
-                !unchanged.contains(index)
-                    && (inserts || field.is_key || !column.is_always_identity)
-            });
-        let written: Vec<_> = written.map(|(_, it)| it).collect();
-        let (mut parameters, mut bytes) = (Vec::with_capacity(written.len()), 0);
-        let (mut zoned, losses) = (Vec::new(), options.warnings.about(&record.topic));
-        for (field, column) in &written {
-            let text = parameter(field, column, record, options);
-            let text = text.map_err(|it| it.context(format_args!("column {}", field.column)))?;
-            count_bytes(&mut bytes, text.as_deref())?;
-            if let Some(text) = &text {
-                if needs_own_zone(field, column) && options.locale.has_other_zone(text, losses) {
-                    zoned.push(parameters.len());
-                }
-                if let Some(loss) = column.precision.and_then(|it| it.loss(text)) {
-                    losses.report_in(field.column.as_str(), loss);
-                }
-            }
-            parameters.push(text);
-        }
-        let statement = *self
-            .statements
-            .entry([unchanged, zoned])
-            .or_insert_with_key(|[_, zoned]| {
-                let cast = |index| match zoned.contains(&index) {
-                    true => options.locale.conversion(),
-                    false => written[index].1.target.cast().into(),
-                };
-
-                batch
-                    .statements
-                    .push((action, sql(action, &self.table, &written, &cast)));
-                let key = (0..written.len()).filter(|&it| written[it].0.is_key);
-                batch.keys.push((self.table.clone(), key.collect()));
-                batch.statements.len() - 1
-            });
-        batch.bytes += bytes;
-        batch.changes.push(Change {
-            record,
-            statement,
-            parameters,
-        });
-        Ok(())
-    }
-}
-
-/// Whether it is a string that is stored as a time in the configured zone.
-fn needs_own_zone(field: &Field, column: &Column) -> bool {
-    column.target.kind == TargetKind::Timestamp
-        && *field.schema.kind() == Type::String
-        && !matches!(field.meaning, Meaning::Iso("timestamp" | "date"))
-}
-
-fn parameter(
-    field: &Field,
-    column: &Column,
-    record: &Record,
-    options: &Options,
-) -> Result<Option<Text>> {
-    let value = &*field.value(record)?;
-    let takes_default = value.is_null() && options.replaces_null.unwrap_or(column.is_required);
-    let default = field.schema.default().filter(|_| takes_default);
-    let encoder = Encoder {
-        schema: &field.schema,
-        meaning: field.meaning,
-        target: column.target,
-        locale: &options.locale,
-        losses: options.warnings.about(&record.topic),
-    };
-    encoder.text(default.unwrap_or(value))
-}
-
-/// A statement with one parameter for each field. `cast` gives what follows the one with an index.
-fn sql(
-    action: Action,
-    table: &TableName,
-    columns: &[&(Field, Column)],
-    cast: &dyn Fn(usize) -> String,
-) -> String {
-    type Choice = fn(&Field, &Column) -> bool;
-    let (all, keys): (Choice, Choice) = (|_, _| true, |field, _| field.is_key);
-    let assignable: Choice = |field, column| !field.is_key && !column.is_always_identity;
-    let list = |is_chosen: Choice, separator, item: fn(&Field, String) -> String| {
-        let chosen = columns
-            .iter()
-            .zip(1..)
-            .filter(|((field, column), _)| is_chosen(field, column));
-        let items: Vec<_> = chosen
-            .map(|((field, _), number)| item(field, format!("${number}{}", cast(number - 1))))
-            .collect();
-        items.join(separator)
-    };
-    let name = |field: &Field, _| field.column.to_string();
-    let equation = |field: &Field, parameter| format!("{} = {parameter}", field.column);
-    let (condition, assignments) = (
-        list(keys, " AND ", equation),
-        list(assignable, ", ", equation),
-    );
-    let insert = format!(
-        "INSERT INTO {table} AS target ({}) OVERRIDING SYSTEM VALUE VALUES ({})",
-        list(all, ", ", name),
-        list(all, ", ", |_, parameter| parameter),
-    );
-    match action {
-        Action::Write(InsertMode::Insert) => insert,
-        Action::Write(InsertMode::Upsert) => {
-            let key = list(keys, ", ", name);
-            match list(assignable, ", ", |it, _| {
-                format!("{0} = excluded.{0}", it.column)
-            }) {
-                none if none.is_empty() => format!("{insert} ON CONFLICT ({key}) DO NOTHING"),
-                updates => format!("{insert} ON CONFLICT ({key}) DO UPDATE SET {updates}"),
-            }
-        }
-        Action::Delete => format!("DELETE FROM {table} WHERE {condition}"),
-        _ if assignments.is_empty() => format!("SELECT FROM {table} WHERE {condition}"),
-        _ => format!("UPDATE {table} SET {assignments} WHERE {condition}"),
+/// Lets the columns be null that the source's table no longer has.
+async fn release(
+    table: Table,
+    name: &TableName,
+    fields: &[Field],
+    connection: &mut Connection,
+) -> Result<Table> {
+    let needed = table
+        .columns
+        .iter()
+        .filter(|(_, column)| column.is_required && !column.has_default);
+    let abandoned =
+        needed.filter(|(column, _)| fields.iter().all(|field| field.column.as_str() != *column));
+    match join(
+        abandoned.map(|(column, _)| format!("ALTER {} DROP NOT NULL", identifier(column))),
+        ", ",
+    ) {
+        changes if changes.is_empty() => Ok(table),
+        changes => Table::change(connection, name, &format!("ALTER TABLE {name} {changes}")).await,
     }
 }

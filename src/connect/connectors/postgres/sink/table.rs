@@ -16,7 +16,9 @@ use crate::postgres::connection::{Connection, Row, literal};
 const DESCRIBE: &str = "
     SELECT c.oid, c.relkind IN ('r', 'p', 'v', 'f') AND c.oid >= 16384,
         a.attname, a.attnotnull, a.attgenerated <> '', t.typcategory = 'A', e.typcategory, p.proname,
-        greatest(a.atttypmod, t.typtypmod), a.attidentity = 'a', ltrim(coalesce(b.typname, e.typname), '_')
+        greatest(a.atttypmod, t.typtypmod), a.attidentity = 'a', ltrim(coalesce(b.typname, e.typname), '_'),
+        a.atthasdef OR a.attidentity <> '',
+        (SELECT conname FROM pg_catalog.pg_constraint WHERE conrelid = c.oid AND contype = 'p')
     FROM pg_catalog.pg_class c
     LEFT JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped
     LEFT JOIN pg_catalog.pg_type t ON t.oid = a.atttypid
@@ -40,6 +42,8 @@ pub struct Table {
     /// Whether it is a table or a view, and not one of PostgreSQL's own.
     pub is_ordinary: bool,
     pub columns: HashMap<String, Column>,
+    /// The name of that constraint.
+    pub primary_key: Option<String>,
 }
 
 #[derive(Clone, Copy)]
@@ -49,19 +53,24 @@ pub struct Column {
     pub is_generated: bool,
     /// `GENERATED ALWAYS AS IDENTITY`: an insert can set it, but no update.
     pub is_always_identity: bool,
+    /// Whether an insert may leave it out, even if it is required.
+    pub has_default: bool,
     pub precision: Option<Precision>,
+    /// The name of its type, if there is a wider one.
+    pub narrow_type: Option<&'static str>,
 }
 
-/// What a column silently rounds numbers to.
+/// What a column silently rounds values to.
 #[derive(Clone, Copy)]
 pub enum Precision {
     Real,
     /// Digits after the point.
     Scale(usize),
+    Day,
 }
 
 impl Precision {
-    /// The warning for a number, or an array of them, that would be rounded.
+    /// The warning for a value, or an array of them, that would be rounded.
     pub fn loss(self, text: &str) -> Option<&'static str> {
         let mut numbers = text.split('"');
         let as_real = |number: f64| (number as f32).to_string().parse();
@@ -78,6 +87,19 @@ impl Precision {
                         .is_some_and(|(_, digits)| digits.trim_end_matches('0').len() > scale)
                 })
                 .then_some("its column rounds its values; give that a larger scale"),
+            Precision::Day => numbers
+                .filter_map(|moment| {
+                    moment
+                        .split([' ', 'T'])
+                        .nth(1)?
+                        .split(['+', '-', 'Z'])
+                        .next()
+                })
+                .any(|time| time.contains(':') && time.contains(|char| matches!(char, '1'..='9')))
+                .then_some(
+                    "its column is a date, which cuts off the time of day; \
+                 change that to timestamp",
+                ),
         }
     }
 }
@@ -97,7 +119,25 @@ impl Table {
             id: first.parse(0)?,
             is_ordinary: first.flag(1),
             columns: columns.collect(),
+            primary_key: first.get(12).map(Into::into),
         }))
+    }
+
+    /// Runs statements that alter the table, in the caller's transaction.
+    pub async fn migrate(
+        connection: &mut Connection,
+        name: &TableName,
+        statements: &[String],
+    ) -> Result<()> {
+        for statement in statements {
+            connection.query(statement).await.map_err(|error| {
+                let remedy = "remove what is in its way, such as a view, and restart the task";
+                Error::from(error).context(format_args!(
+                    "{name} can't follow its source by {statement}; {remedy}"
+                ))
+            })?;
+        }
+        Ok(())
     }
 
     /// Runs a statement that creates or alters the table, and describes the result.
@@ -140,7 +180,18 @@ fn column(row: &Row) -> Column {
         is_required: row.flag(3),
         is_generated: row.flag(4),
         is_always_identity: row.flag(9),
+        has_default: row.flag(11),
+        narrow_type: match row.text(7) {
+            _ if row.flag(5) => None,
+            "int2out" => Some("smallint"),
+            "int4out" => Some("integer"),
+            "int8out" => Some("bigint"),
+            "float4out" => Some("real"),
+            "date_out" => Some("date"),
+            _ => None,
+        },
         precision: match (row.text(7), row.parse::<usize>(8)) {
+            ("date_out", _) => Some(Precision::Day),
             ("float4out", _) => Some(Precision::Real),
             // The modifier is 4 more than the precision and the scale, in 16 bits each.
             ("numeric_out", Ok(modifier @ 4..)) => Some(Precision::Scale((modifier - 4) & 0xffff)),
@@ -149,11 +200,13 @@ fn column(row: &Row) -> Column {
     }
 }
 
-pub fn create(name: &TableName, fields: &[Field], locale: &Locale) -> Result<String> {
+/// Without `defaults`, the columns get none.
+pub fn create(name: &TableName, fields: &[Field], defaults: Option<&Locale>) -> Result<String> {
     let mut parts = Vec::new();
     for field in fields {
-        let is_required = !field.schema.is_optional() && field.schema.default().is_none();
-        parts.push(definition(field, locale)? + if is_required { " NOT NULL" } else { "" });
+        let is_required =
+            !field.schema.is_optional() && field.schema.default().and(defaults).is_none();
+        parts.push(definition(field, defaults)? + if is_required { " NOT NULL" } else { "" });
     }
     let keys = fields.iter().filter(|field| field.is_key);
     let keys: Vec<_> = keys.map(|field| field.column.to_string()).collect();
@@ -167,19 +220,26 @@ pub fn create(name: &TableName, fields: &[Field], locale: &Locale) -> Result<Str
 }
 
 /// The new columns allow null, since the existing rows have no values for them.
-pub fn add_columns(name: &TableName, fields: &[&Field], locale: &Locale) -> Result<String> {
+pub fn add_columns(
+    name: &TableName,
+    fields: &[&Field],
+    defaults: Option<&Locale>,
+) -> Result<String> {
     let mut additions = Vec::new();
     for field in fields {
         additions.push(format!(
             "ADD COLUMN IF NOT EXISTS {}",
-            definition(field, locale)?
+            definition(field, defaults)?
         ));
     }
     Ok(format!("ALTER TABLE {name} {}", additions.join(", ")))
 }
 
-fn definition(field: &Field, locale: &Locale) -> Result<String> {
-    let column_type = field.meaning.column_type(&field.schema);
+fn definition(field: &Field, defaults: Option<&Locale>) -> Result<String> {
+    let column_type = field.column_type();
+    let Some(locale) = defaults else {
+        return Ok(format!("{} {column_type}", field.column));
+    };
     let encoder = Encoder {
         schema: &field.schema,
         meaning: field.meaning,

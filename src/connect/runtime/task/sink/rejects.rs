@@ -249,4 +249,8 @@ impl Reporter for Rejects {
     fn warn(&self, message: &str) {
         self.errors.warn(message);
     }
+
+    fn warn_of_delay(&self, message: &str) {
+        self.errors.warn_of_delay(message);
+    }
 }

@@ -36,7 +36,7 @@ impl Subscription {
             for name in names.iter().filter(|name| !topics.contains_key(*name)) {
                 attempt
                     .errors
-                    .warn(format_args!("waits for topic {name}, which doesn't exist"));
+                    .warn_of_delay(format_args!("waits for topic {name}, which doesn't exist"));
             }
         }
         Ok(Subscription { topics, image })

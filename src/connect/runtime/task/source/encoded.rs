@@ -8,7 +8,7 @@ use klamm_connect::Text;
 use klamm_model::Timestamp;
 use klamm_record::Header;
 
-use crate::offsets::StoredOffset;
+use crate::offsets::{StoredChange, StoredOffset};
 use crate::task::converters::Span;
 use crate::task::target::Target;
 
@@ -19,6 +19,7 @@ pub struct Encoded {
     pub headers: Vec<(Text, Span)>,
     pub records: Vec<EncodedRecord>,
     pub offsets: Vec<StoredOffset>,
+    pub set_changes: Vec<StoredChange>,
     pub on_commit: Option<Box<dyn FnOnce() + Send>>,
 }
 
@@ -36,11 +37,13 @@ impl Encoded {
     /// About how many bytes it takes.
     pub fn memory(&self) -> usize {
         let offsets: usize = self.offsets.iter().map(StoredOffset::size).sum();
+        let set_changes: usize = self.set_changes.iter().map(StoredChange::size).sum();
         size_of::<Encoded>()
             + self.bytes.capacity()
             + size_of_val(&*self.headers)
             + size_of_val(&*self.records)
             + offsets
+            + set_changes
     }
 
     /// One of its records, for the producer. `headers` is scratch space.

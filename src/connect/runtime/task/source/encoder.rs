@@ -5,6 +5,7 @@ use std::fmt;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use klamm_client::partition_of_key;
 use klamm_connect::{Batch, Properties, Record, Result, Text, Value, Warnings};
 use klamm_converters::write_json;
 use klamm_engine::metadata::MetadataImage;
@@ -13,7 +14,7 @@ use klamm_transforms::Chain;
 
 use super::encoded::{Encoded, EncodedRecord};
 use crate::config::SourceConfig;
-use crate::offsets::StoredOffset;
+use crate::offsets::{StoredChange, StoredOffset};
 use crate::task::converters::encode;
 use crate::task::errors::{Contents, Fault, Retries, Stage};
 use crate::task::target::Target;
@@ -67,6 +68,7 @@ impl<'a> Encoder<'a> {
                 (self.record_bytes * count).min(super::QUEUE_BYTES as usize / 4),
             ),
             records: Vec::with_capacity(count),
+            set_changes: batch.set_changes.iter().map(StoredChange::new).collect(),
             on_commit: batch.on_commit,
             ..Encoded::default()
         };
@@ -88,6 +90,7 @@ impl<'a> Encoder<'a> {
                 })?;
             }
         }
+        errors.check_losses()?;
         self.record_bytes = encoded.bytes.len().div_ceil(count.max(1));
         for (partition, offset) in &batch.offsets {
             encoded.offsets.push(StoredOffset::new(
@@ -115,8 +118,9 @@ impl<'a> Encoder<'a> {
         }
     }
 
-    async fn add(&mut self, record: Record, encoded: &mut Encoded) -> Result<(), Fault> {
+    async fn add(&mut self, mut record: Record, encoded: &mut Encoded) -> Result<(), Fault> {
         self.warn_of_replaced_nulls(&record);
+        let twin = (record.partition_key.take()).map(|key| record.clone().with_key(*key));
         let Some(record) = self.chain.apply(record)? else {
             return Ok(());
         };
@@ -127,7 +131,46 @@ impl<'a> Encoder<'a> {
             encoded.headers.truncate(headers);
             Box::pin(self.attempt.errors.await_retry(fault, &mut retries)).await?;
         }
+        let has_choice = |added: &mut EncodedRecord| {
+            added.partition.is_none() && added.target.topic.partitions.len() > 1
+        };
+        if let Some((twin, mut added)) =
+            twin.and_then(|twin| Some((twin, encoded.records.pop_if(has_choice)?)))
+        {
+            added.partition = Box::pin(self.partition_of(twin, &added.target)).await?;
+            encoded.records.push(added);
+        }
         Ok(())
+    }
+
+    /// The partition that this record's key would choose.
+    async fn partition_of(
+        &mut self,
+        record: Record,
+        target: &Target,
+    ) -> Result<Option<i32>, Fault> {
+        let Some(Record { key, .. }) = self.chain.apply(record)? else {
+            return Ok(None);
+        };
+        let (mut bytes, mut retries) = (Vec::new(), Retries::default());
+        loop {
+            match encode(
+                &mut self.converters.key,
+                Stage::KeyConverter,
+                target.name(),
+                &key,
+                &mut bytes,
+            )
+            .await
+            {
+                Ok(span) => {
+                    return Ok(span.map(|span| {
+                        partition_of_key(&bytes[span], target.topic.partitions.len() as i32)
+                    }));
+                }
+                Err(fault) => self.attempt.errors.await_retry(fault, &mut retries).await?,
+            }
+        }
     }
 
     /// The futures of rare cases are boxed, to keep the one that each record needs small.

@@ -14,14 +14,17 @@ use std::time::Duration;
 use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
 
 use klamm_client::{ProducerConfig, TransactionConfig};
-use klamm_connect::{Batch, Error, Record, Reporter, Result, Source, TopicPositions, async_trait};
+use klamm_connect::{
+    Batch, Error, Record, Reporter, Result, SetPage, SetPosition, Source, TopicPositions,
+    async_trait,
+};
 use klamm_engine::metadata::MetadataImage;
 use klamm_model::CONNECT_OFFSETS_TOPIC;
 
 use super::errors::{ErrorHandler, Fault, Stage};
 use super::{Attempt, Host, Task};
 use crate::config::SourceConfig;
-use crate::offsets::{self, Claim};
+use crate::offsets::{self, Claim, SetTopic};
 use commands::Commands;
 use encoded::Encoded;
 use encoder::{Encoder, contents_of};
@@ -38,20 +41,18 @@ type Queued<'a> = (Encoded, SemaphorePermit<'a>);
 pub(super) async fn run(attempt: &Attempt<'_>, config: &SourceConfig) -> Result<()> {
     tokio::select! {
         biased;
-        error = offsets_topic_deleted(&attempt.task.host) => Err(error),
+        error = deleted(&attempt.task.host, CONNECT_OFFSETS_TOPIC) => Err(error),
         result = copy(attempt, config) => result,
     }
 }
 
-/// A commit would wait for the topic forever, and a new one has neither the task's claim nor its offsets.
-async fn offsets_topic_deleted(host: &Host) -> Error {
-    let id_in = |image: &MetadataImage| Some(image.topic_by_name(CONNECT_OFFSETS_TOPIC)?.id);
+/// Returns when one of the runtime's own topics is deleted. A commit would wait for it forever, and a new one lacks its records.
+async fn deleted(host: &Host, topic: &str) -> Error {
+    let id_in = |image: &MetadataImage| Some(image.topic_by_name(topic)?.id);
     let mut changes = host.image_changes();
     let id = id_in(&host.image());
     while id.is_some() && id_in(&*changes.next().await) == id {}
-    Error::retriable(format!(
-        "the internal topic {CONNECT_OFFSETS_TOPIC} was deleted"
-    ))
+    Error::retriable(format!("the internal topic {topic} was deleted"))
 }
 
 async fn copy(attempt: &Attempt<'_>, config: &SourceConfig) -> Result<()> {
@@ -113,7 +114,9 @@ async fn start<'a>(
         .transactional
         .get_or_init(|| attempt.client.transactional_producer(records, transactions));
     let offsets = offsets::take_over(&attempt.client, producer, &claim).await?;
+    let sets = SetTopic::new(host, &attempt.client, &connector.name);
     let reporter = SourceReporter {
+        sets: sets.clone(),
         commands: Commands::new(attempt),
         errors: attempt.errors.clone(),
         class: connector.connector.plugin.class,
@@ -123,7 +126,7 @@ async fn start<'a>(
         offsets,
         attempt.context(Arc::new(reporter)),
     );
-    Ok((Writer::new(attempt, config, producer), source.await?))
+    Ok((Writer::new(attempt, config, producer, sets), source.await?))
 }
 
 struct Reader<'a> {
@@ -168,6 +171,7 @@ impl Reader<'_> {
 
 struct SourceReporter {
     commands: Commands,
+    sets: SetTopic,
     errors: Arc<ErrorHandler>,
     class: &'static str,
 }
@@ -184,11 +188,19 @@ impl Reporter for SourceReporter {
         self.commands.read(topic, positions).await
     }
 
+    async fn read_set(&self, set: u32, from: SetPosition) -> Result<SetPage> {
+        self.sets.read(set, from).await
+    }
+
     fn gauge(&self, name: &'static str, value: i64) {
         self.errors.observer.gauge(name, value);
     }
 
     fn warn(&self, message: &str) {
         self.errors.warn(message);
+    }
+
+    fn warn_of_delay(&self, message: &str) {
+        self.errors.warn_of_delay(message);
     }
 }

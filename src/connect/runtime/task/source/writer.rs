@@ -11,9 +11,10 @@ use klamm_client::{ClientError, ProduceError, Producer, TransactionError};
 use klamm_connect::{Error, ErrorKind, Result};
 use klamm_model::{Backoff, Collect, ErrorCode, Operation, Timestamp};
 
-use super::Queued;
 use super::encoded::Encoded;
+use super::{Queued, deleted};
 use crate::config::SourceConfig;
+use crate::offsets::SetTopic;
 use crate::task::target::Target;
 use crate::task::{Attempt, transaction_error};
 
@@ -22,11 +23,13 @@ const RETRY_BACKOFF: Backoff = Backoff::new(Duration::from_millis(20), RETRY_DEL
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(5);
 /// How often a commit that doesn't complete is logged.
 const STALL_REPORT_INTERVAL: Duration = Duration::from_secs(30);
+const SET_BATCH_BYTES: usize = 64 * 1024;
 
 pub struct Writer<'a> {
     attempt: &'a Attempt<'a>,
     config: &'a SourceConfig,
     producer: &'a Producer,
+    sets: SetTopic,
 }
 
 impl<'a> Writer<'a> {
@@ -34,11 +37,13 @@ impl<'a> Writer<'a> {
         attempt: &'a Attempt<'a>,
         config: &'a SourceConfig,
         producer: &'a Producer,
+        sets: SetTopic,
     ) -> Writer<'a> {
         Writer {
             attempt,
             config,
             producer,
+            sets,
         }
     }
 
@@ -48,10 +53,11 @@ impl<'a> Writer<'a> {
         while queue.recv_many(&mut queued, usize::MAX).await > 0 {
             // Their room is free for the batches of the next transaction.
             let batches: Vec<Encoded> = queued.drain(..).map(|(batch, _room)| batch).collect();
-            if batches
-                .iter()
-                .any(|it| !it.records.is_empty() || !it.offsets.is_empty())
-            {
+            if batches.iter().any(|batch| {
+                !(batch.records.is_empty()
+                    && batch.offsets.is_empty()
+                    && batch.set_changes.is_empty())
+            }) {
                 self.commit(&batches).await?;
             }
             for on_commit in batches.into_iter().filter_map(|batch| batch.on_commit) {
@@ -82,9 +88,24 @@ impl<'a> Writer<'a> {
         topics
             .iter()
             .try_for_each(|topic| rights.access(Operation::Write, topic))?;
+        let has_sets = batches.iter().any(|batch| !batch.set_changes.is_empty());
+        if has_sets {
+            self.sets
+                .create(self.config.topic_creation.replication_factor())
+                .await?;
+            let topic = task
+                .host
+                .image()
+                .topic_by_name(self.sets.name())
+                .map(|topic| topic.id);
+            topic
+                .into_iter()
+                .for_each(|id| self.attempt.add_own_topic(id));
+        }
         tokio::select! {
             biased;
             committed = self.repeat_until_committed(batches) => committed?,
+            error = deleted(&task.host, self.sets.name()), if has_sets => return Err(error),
             error = self.watch(&topics) => return Err(error),
         }
         topics
@@ -111,7 +132,7 @@ impl<'a> Writer<'a> {
             self.attempt.errors.count("total_retries", 1);
             self.attempt
                 .errors
-                .warn(format_args!("{error}; it will be repeated"));
+                .warn_of_delay(format_args!("{error}; it will be repeated"));
             sleep(backoff.next_delay()).await;
         }
         Ok(())
@@ -140,6 +161,11 @@ impl<'a> Writer<'a> {
                     .send_with_limit(view, record.target.batch_bytes)
                     .await?;
             }
+        }
+        for change in batches.iter().flat_map(|batch| &batch.set_changes) {
+            transaction
+                .send_with_limit(self.sets.record(change), SET_BATCH_BYTES)
+                .await?;
         }
         transaction.commit().await
     }
@@ -176,7 +202,7 @@ impl<'a> Writer<'a> {
                 () = sleep_until(retry_at) => {}
             }
             if Instant::now() >= report_at {
-                errors.warn(format_args!(
+                errors.warn_of_delay(format_args!(
                     "a commit has been waiting for {} s; a partition may lack a leader or in-sync \
                      replicas",
                     began.elapsed().as_secs()

@@ -43,10 +43,20 @@ function state(word) {
   return status(lower === 'failed' ? 'bad' : ['paused', 'stopped'].includes(lower) ? 'idle' : 'warning', lower);
 }
 
-/** A connector whose task has failed or is restarting is shown as that. @param {Schemas['Connector']} connector */
+/** A connector whose task has failed, is restarting or is degraded is shown as that. @param {Schemas['Connector']} connector */
 function worst({ status: own, tasks }) {
   const all = [own, ...tasks];
-  return all.find((it) => it.state === 'FAILED') ?? all.find((it) => it.state === 'RESTARTING') ?? own;
+  return all.find((it) => it.state === 'FAILED') ?? all.find((it) => it.state === 'RESTARTING') ?? all.find((part) => part.degraded) ?? own;
+}
+
+/** @param {Schemas['ConnectorStatus']} part */
+function stateOf(part) {
+  return state(part.degraded ? 'degraded' : part.state);
+}
+
+/** @param {Schemas['ConnectorStatus']} part */
+function problemOf(part) {
+  return part.trace ?? (part.degraded ? part.warning?.message : null);
 }
 
 /** @param {string | null | undefined} error */
@@ -61,11 +71,11 @@ function connectorTable(connectors) {
   }
   return table('Connectors', connectors, [
     { title: 'Name', cell: (it) => name(it.name), kind: 'wide' },
-    { title: 'State', cell: (it) => state(worst(it).state) },
+    { title: 'State', cell: (it) => stateOf(worst(it)) },
     { title: 'Class', cell: (it) => it.config['connector.class']?.split('.').at(-1), kind: 'extra' },
     { title: 'Direction', cell: (it) => it.direction, kind: 'extra' },
     { title: 'Tasks running', cell: (it) => `${it.tasks.filter((task) => task.state === 'RUNNING').length} of ${it.tasks.length}`, kind: 'number' },
-    { title: 'Error', cell: (it) => firstLine(worst(it).trace), kind: 'wide extra' },
+    { title: 'Problem', cell: (it) => firstLine(problemOf(worst(it))), kind: 'wide extra' },
   ], { key: connectorKey, href: (it) => changed({ open: connectorKey(it) }), isSelected: (it) => connectorKey(it) === parameter('open') });
 }
 
@@ -79,11 +89,21 @@ function connectorDrawer(connector) {
   }), { needs: 'alter' });
   const isRunning = !['PAUSED', 'STOPPED'].includes(connector.status.state);
   const described = (/** @type {string} */ title, /** @type {Schemas['ConnectorStatus']} */ it) =>
-    [h('h3', null, title, state(it.state), h('small', null, it.worker_id)), it.trace && h('pre.trace', null, it.trace)];
+    [h('h3', null, title, stateOf(it), h('small', null, it.worker_id)), problemOf(it) && h('pre.trace', null, problemOf(it))];
+  const remove = action('Delete', () => openChange({
+    title: `Delete ${connector.name}`,
+    path: '/connector/delete',
+    warning: 'Its topics and offsets stay, and so does the replication slot of a PostgreSQL source, which then fills its database’s disk.',
+    input: () => ({ name: connector.name }),
+    confirm: connector.name,
+    submit: 'Delete',
+  }), { needs: 'alter' });
+  const topics = watch('/connector/topics', { name: connector.name }, 5000).data ?? [];
   return drawer(connector.name,
-    h('div.toolbar', null, editConnectorButton(connector), control('Restart', 'restart'), isRunning ? control('Pause', 'pause') : control('Resume', 'resume')),
+    h('div.toolbar', null, editConnectorButton(connector), control('Restart', 'restart'), isRunning ? control('Pause', 'pause') : control('Resume', 'resume'), remove),
     described('Connector', connector.status),
     connector.tasks.map((it, index) => described(`Task ${index}`, it)),
+    topics.length > 0 && [h('h3', null, 'Topics'), h('p', null, topics.map((topic, index) => [index ? ', ' : '', h('a', { href: link('topic', { name: topic }) }, topic)]))],
     h('h3', null, 'Config'),
     facts(Object.entries(connector.config).map(([key, value]) => [key, h('span.mono', null, value)])));
 }

@@ -39,6 +39,7 @@ export function subjectPage() {
       heading(subject, null, [
         action('Register a new version', () => openRegistration(subject, latest), { kind: 'primary' }),
         versions.length > 1 && action(`Delete version ${shown.version}`, () => openDeletion(subject, shown.version)),
+        compatibility && action('Set compatibility', () => openCompatibility(subject, compatibility)),
         action('Delete subject', () => openDeletion(subject)),
       ]),
       figures([['Format', shown.format], ['Latest version', latest.version], ['Compatibility', compatibility ?? UNKNOWN]]),
@@ -83,6 +84,19 @@ function openRegistration(subject, latest) {
     input: (it) => ({ name: it.name, format: it.format, schema: it.schema, references: latest?.references ?? [] }),
     submit: 'Register',
     done: (it) => go(link('subject', { name: it.name })),
+  });
+}
+
+/** @param {string} subject @param {string} level */
+function openCompatibility(subject, level) {
+  const options = ['NONE', ...['BACKWARD', 'FORWARD', 'FULL'].flatMap((kind) => [kind, `${kind}_TRANSITIVE`])];
+  const hint = 'BACKWARD: a new version can read the records of the previous one. FORWARD: the reverse. FULL: both. TRANSITIVE: of all earlier versions.';
+  openChange({
+    title: `Set the compatibility of ${subject}`,
+    path: '/subject/compatibility',
+    fields: [{ name: 'level', label: 'Level', options, value: level, hint }],
+    input: (form) => ({ name: subject, level: form.level }),
+    submit: 'Save',
   });
 }
 

@@ -7,7 +7,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use klamm_connect::{Data, Error, Header, Record, Result, Schema, Struct, Text, Type, Value, java};
+use klamm_value::DELETES_FOLLOW;
 
+use super::migration::Migrations;
 use super::offset::{Lsn, Offset};
 use super::options::{OnFailure, Options};
 use super::pgoutput::{Cell, Change};
@@ -25,6 +27,7 @@ pub struct Events {
     pub options: Arc<Options>,
     /// Includes all of `records`.
     pub position: Position,
+    pub migrations: Migrations,
     /// For the next batch.
     pub records: Vec<Record>,
     /// For the log.
@@ -37,8 +40,8 @@ pub struct Events {
     schemas: Arc<Schemas>,
     database: Text,
     headers: Vec<Header>,
-    /// Those that have been warned of.
-    unknown_columns: HashSet<String>,
+    /// The problems that have been warned of.
+    warned: HashSet<String>,
 }
 
 /// Where an event comes from.
@@ -108,14 +111,16 @@ impl Events {
             name: format!("__debezium.context.{name}").into(),
             data: Data::new(&string, value),
         };
+        let schemas = Arc::new(Schemas::new(&options));
         Events {
+            migrations: Migrations::new(options.clone(), schemas.clone()),
             position: Position::new(offset),
             records: Vec::new(),
             warnings: Vec::new(),
             now_ns: 0,
             awaits_new_snapshot: false,
-            unknown_columns: HashSet::new(),
-            schemas: Arc::new(Schemas::new(&options)),
+            warned: HashSet::new(),
+            schemas,
             database: options.endpoint.database.as_str().into(),
             headers: context
                 .into_iter()
@@ -126,16 +131,51 @@ impl Events {
         }
     }
 
-    pub fn table(&mut self, definition: Definition) -> Result<Table> {
+    pub fn table(&mut self, mut definition: Definition) -> Result<Table> {
+        self.migrations.adjust(&mut definition)?;
         let table = Table::new(definition, self.options.clone(), self.schemas.clone())?;
         for column in &table.unknown_columns {
-            if self.unknown_columns.insert(column.clone()) {
-                self.warnings.push(format!(
-                    "{column} is left out, since its type is unknown; see include.unknown.datatypes"
-                ));
-            }
+            self.differ_once(format!(
+                "{column} is left out, since its type is unknown; \
+                 see include.unknown.datatypes, or name it in column.exclude.list"
+            ))?;
         }
         Ok(table)
+    }
+
+    /// A copy would keep the first values of a generated column forever.
+    pub fn check_generated_columns(&mut self, definition: &Definition) -> Result<()> {
+        for column in definition
+            .columns
+            .iter()
+            .filter(|column| column.is_generated)
+        {
+            let name = format!("{}.{}.{}", definition.schema, definition.name, column.name);
+            if self.options.streams() && self.options.columns.includes(&name)? {
+                self.differ_once(format!(
+                    "the log lacks the generated column {name}: \
+                 name it in column.exclude.list, and let a copy generate it"
+                ))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Like [`Events::differ`], but it warns of each problem only once.
+    pub fn differ_once(&mut self, problem: String) -> Result<()> {
+        if self.warned.insert(problem.clone()) || self.options.is_exact() {
+            self.differ(problem)?;
+        }
+        Ok(())
+    }
+
+    /// Reports that a topic can't equal its table.
+    pub fn differ(&mut self, problem: String) -> Result<()> {
+        if self.options.is_exact() {
+            return Err(Error::fatal(problem));
+        }
+        self.warnings.push(problem);
+        Ok(())
     }
 
     /// A row of a snapshot. The columns that it doesn't use are null.
@@ -151,12 +191,24 @@ impl Events {
         let Some(key) = table.key(cells, true) else {
             return self.without_key(table);
         };
+        let event = Event::new("r", key, None, Some(after));
+        self.push(table, Provenance::Snapshot(marker, xid), event, cells)
+    }
+
+    /// A row that has vanished without a change in the log.
+    pub fn delete(&mut self, table: &mut Table, key: &[Text]) -> Result<()> {
+        let cells = table.cells_of_key(key).unwrap_or_default();
+        let before = table.values(&cells, &mut self.warnings)?;
+        let Some(key) = table.key(&cells, false) else {
+            return self.without_key(table);
+        };
+        let event = Event::new("d", key, Some(before), None);
         self.push(
             table,
-            Provenance::Snapshot(marker, xid),
-            Event::new("r", key, None, Some(after)),
-        );
-        Ok(())
+            Provenance::Snapshot("incremental", None),
+            event,
+            &cells,
+        )
     }
 
     pub fn change(&mut self, table: &mut Table, lsn: Lsn, change: &Change) -> Result<()> {
@@ -177,33 +229,37 @@ impl Events {
             .map(|new| table.values(new, &mut self.warnings))
             .transpose()?;
         let old_key = old.and_then(|old| table.key(&old.cells, old.is_full));
-        match (change, old_key, new.and_then(|new| table.key(new, true))) {
-            (Change::Insert(_), _, Some(key)) => {
-                self.push(table, provenance, Event::new("c", key, None, after))
+        let new_key = new.and_then(|new| table.key(new, true));
+        match (change, old_key, new_key) {
+            (Change::Insert(new), _, Some(key)) => {
+                self.push(table, provenance, Event::new("c", key, None, after), new)
             }
-            (Change::Delete(_), Some(key), _) => {
-                self.push(table, provenance, Event::new("d", key, before, None))
-            }
+            (Change::Delete(old), Some(key), _) => self.push(
+                table,
+                provenance,
+                Event::new("d", key, before, None),
+                &old.cells,
+            ),
             (Change::Update(Some(old), new), Some(old_key), Some(key))
                 if table.key_differs(&old.cells, new) =>
             {
                 let delete = Event::new("d", old_key.clone(), before, None)
                     .with_header("__debezium.newkey", key.clone());
-                self.push(table, provenance, delete);
-                self.push(
-                    table,
-                    provenance,
-                    Event::new("c", key, None, after).with_header("__debezium.oldkey", old_key),
-                );
+                self.push(table, provenance, delete, &old.cells)?;
+                let insert =
+                    Event::new("c", key, None, after).with_header("__debezium.oldkey", old_key);
+                self.push(table, provenance, insert, new)
             }
             (Change::Update(Some(old), _), ..)
-                if self.options.skips_unchanged && old.is_full && before == after => {}
-            (Change::Update(..), _, Some(key)) => {
-                self.push(table, provenance, Event::new("u", key, before, after))
+                if self.options.skips_unchanged && old.is_full && before == after =>
+            {
+                Ok(())
             }
-            _ => return self.without_key(table),
+            (Change::Update(_, new), _, Some(key)) => {
+                self.push(table, provenance, Event::new("u", key, before, after), new)
+            }
+            _ => self.without_key(table),
         }
-        Ok(())
     }
 
     fn without_key(&mut self, table: &Table) -> Result<()> {
@@ -225,23 +281,32 @@ impl Events {
         Ok(())
     }
 
-    pub fn truncate(&mut self, table: &Table, lsn: Lsn) {
-        if self.options.skips("t") {
+    pub fn truncate(&mut self, table: &mut Table, lsn: Lsn) -> Result<()> {
+        self.migrations
+            .truncate(&table.definition, !self.options.skips("t"));
+        if self.options.skips("t") && !self.migrations.is_copied(&table.definition) {
             self.warnings.push(format!(
                 "{} was truncated, which its topic doesn't show, since skipped.operations has t",
                 table.full_name
             ));
         }
-        self.push(
-            table,
-            Provenance::Log(lsn),
-            Event::new("t", Data::default(), None, None),
-        );
+        let mut event = Event::new("t", Data::default(), None, None);
+        if self.migrations.has_keys(&table.definition) {
+            event = event.with_header(DELETES_FOLLOW, Data::new(&Schema::of(Type::Boolean), true));
+        }
+        self.push(table, Provenance::Log(lsn), event, &[])
     }
 
-    fn push(&mut self, table: &Table, provenance: Provenance, event: Event) {
+    /// `cells` is the row that the event's key is from.
+    fn push(
+        &mut self,
+        table: &mut Table,
+        provenance: Provenance,
+        event: Event,
+        cells: &[Cell],
+    ) -> Result<()> {
         if self.options.skips(event.operation) {
-            return;
+            return Ok(());
         }
         let envelope = [
             table.row(event.before),
@@ -259,11 +324,14 @@ impl Events {
             .into_iter()
             .chain(self.headers.iter().cloned())
             .collect();
+        self.migrations
+            .complete(table, event.operation, cells, &mut record)?;
         let tombstone =
             (event.operation == "d" && self.options.has_tombstones).then(|| record.clone());
         record.value = data(&table.envelope, envelope);
         self.records.push(record);
         self.records.extend(tombstone);
+        Ok(())
     }
 
     fn source(&self, provenance: Provenance, schema: Text, table: Text) -> Value {

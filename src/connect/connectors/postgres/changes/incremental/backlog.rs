@@ -6,6 +6,7 @@ use klamm_connect::TopicPositions;
 use serde::{Deserialize, Serialize};
 
 use super::super::offset::Cursor;
+use super::chunk::Chunk;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Backlog {
@@ -26,6 +27,17 @@ pub struct Request {
     pub cursor: Option<Cursor>,
     /// The table's last row when reading began. Later ones arrive as changes, and may never stop coming.
     pub end: Option<Cursor>,
+}
+
+impl Request {
+    /// Moves past a chunk. Returns `false` at the end of the table.
+    pub fn advance(&mut self, chunk: &mut Chunk) -> bool {
+        let Some((cursor, end)) = chunk.progress.take() else {
+            return false;
+        };
+        (self.cursor, self.end) = (Some(cursor), Some(end));
+        true
+    }
 }
 
 impl Backlog {

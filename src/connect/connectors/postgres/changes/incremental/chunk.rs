@@ -1,6 +1,6 @@
 //! [`Chunk`]: rows that have been read, and that follow the log until they can be written.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use klamm_connect::{Result, Text};
 
@@ -11,20 +11,32 @@ use super::super::table::{Definition, Table};
 use crate::postgres::connection::Row;
 
 pub struct Chunk {
-    /// At its last row. `None` at the end of the table.
-    pub cursor: Option<Cursor>,
+    /// For a range: its last row, and the table's when reading began. `None` at the end of the table.
+    pub progress: Option<(Cursor, Cursor)>,
+    pub lookup: Lookup,
     /// Whether it has to be read again, since a change couldn't be applied.
     pub is_stale: bool,
-    table: Table,
+    pub table: Table,
     /// Each with whether it exists at the stream's position.
     rows: Vec<(Vec<Cell>, bool)>,
     /// The rows' indices by their replica identity.
     indices: HashMap<Vec<Text>, usize>,
 }
 
+/// What has become of the keys that were asked for.
+#[derive(Default)]
+pub struct Lookup {
+    /// The chunk is about so many of the first keys.
+    pub count: usize,
+    /// The keys that had no row, and that the stream hasn't given one since.
+    pub missing: HashSet<Vec<Text>>,
+    /// Whether the server has refused the keys, so that all count as missing. They may be of the table's former type.
+    pub has_failed: bool,
+}
+
 impl Chunk {
     /// Each row has the table's columns, and then its key.
-    pub fn new(table: Table, read: Vec<Row>, cursor: Option<Cursor>) -> Chunk {
+    pub fn new(table: Table, read: Vec<Row>) -> Chunk {
         let (mut rows, mut indices) = (Vec::new(), HashMap::new());
         for Row(mut values) in read {
             let key = values.split_off(table.definition.columns.len().min(values.len()));
@@ -35,12 +47,29 @@ impl Chunk {
             rows.push((cells.collect(), true));
         }
         Chunk {
-            cursor,
+            progress: None,
+            lookup: Lookup::default(),
             is_stale: false,
             table,
             rows,
             indices,
         }
+    }
+
+    /// The rows are all that these keys have.
+    pub fn of_keys(table: Table, read: Vec<Row>, keys: &[Vec<Text>]) -> Chunk {
+        let mut chunk = Chunk::new(table, read);
+        chunk.lookup.count = keys.len();
+        chunk.lookup.missing.extend(keys.iter().cloned());
+        // The server's equality isn't that of topics, which tell 1.0 from 1.00.
+        for key in chunk
+            .rows
+            .iter()
+            .filter_map(|(cells, _)| chunk.table.key_texts(cells))
+        {
+            chunk.lookup.missing.remove(&key);
+        }
+        chunk
     }
 
     /// The rows may have this change already. Then all later ones that they have are still to come, so the end is the same.
@@ -66,12 +95,12 @@ impl Chunk {
         {
             return None;
         }
+        let text = |cells: &[Cell], name: &String| match cells.get(logged.position(name)?)? {
+            Cell::Text(text) => Some(text.clone()),
+            _ => None,
+        };
         let key = |cells: &[Cell]| -> Option<Vec<Text>> {
-            let text = |name: &String| match cells.get(logged.position(name)?)? {
-                Cell::Text(text) => Some(text.clone()),
-                _ => None,
-            };
-            read.identity.iter().map(text).collect()
+            read.identity.iter().map(|name| text(cells, name)).collect()
         };
         let (old, new) = change.rows();
         let old_key = key(old.map(|it| &*it.cells).or(new)?)?;
@@ -80,6 +109,13 @@ impl Chunk {
         }
         let Some(new) = new else { return Some(()) };
         let new_key = key(new)?;
+        if !self.lookup.missing.is_empty() {
+            let key = self
+                .table
+                .key_columns()
+                .filter_map(|column| text(new, &column.name));
+            self.lookup.missing.remove(&Vec::from_iter(key));
+        }
         if let Some(&index) = self.indices.get(&new_key) {
             let (cells, exists) = &mut self.rows[index];
             *exists = true;
@@ -95,9 +131,28 @@ impl Chunk {
         Some(())
     }
 
-    pub fn write(mut self, events: &mut Events) -> Result<()> {
+    pub fn keep_first_row(&mut self) {
+        self.rows.retain(|(_, exists)| *exists);
+        self.rows.truncate(1);
+    }
+
+    pub fn keep_rows_of(&mut self, keys: Vec<Vec<Text>>) {
+        let keys: HashSet<_> = keys.into_iter().collect();
+        let is_kept = |cells: &[Cell]| {
+            self.table
+                .key_texts(cells)
+                .is_some_and(|key| keys.contains(&key))
+        };
+        self.rows.retain(|(cells, _)| is_kept(cells));
+    }
+
+    /// Returns the number of rows.
+    pub fn write(mut self, events: &mut Events) -> Result<usize> {
         events.position.offset.time_us = events.now_ns / 1000;
-        let mut rows = self.rows.iter().filter(|(_, exists)| *exists);
-        rows.try_for_each(|(cells, _)| events.read(&mut self.table, cells, "incremental", None))
+        self.rows.retain(|(_, exists)| *exists);
+        for (cells, _) in &self.rows {
+            events.read(&mut self.table, cells, "incremental", None)?;
+        }
+        Ok(self.rows.len())
     }
 }

@@ -1,25 +1,30 @@
-//! [`Reader`]: selects the chunks of one table.
+//! [`Reader`]: selects the chunks of one table, and single rows.
 
 use std::time::Duration;
 
-use klamm_connect::{Error, Result};
+use klamm_connect::{Error, Result, Text};
+use klamm_model::join;
 
 use super::super::BATCH_BYTES;
 use super::super::catalog::{self, Listed};
 use super::super::events::Events;
 use super::super::offset::{Cursor, Lsn};
 use super::super::order::Order;
+use super::super::pgoutput::Cell;
 use super::super::published::Published;
 use super::super::server::Server;
 use super::super::snapshot::{UNDEFINED, select};
+use super::super::table::Table;
 use super::backlog::Request;
 use super::chunk::Chunk;
-use crate::postgres::connection::{Connection, Row, literal};
+use crate::postgres::connection::{Connection, Row, SqlError, identifier, literal};
 
 /// The stream waits while a chunk is read, so that doesn't wait long for a lock.
 const BEGIN: &str =
     "BEGIN READ ONLY ISOLATION LEVEL READ COMMITTED; SET LOCAL lock_timeout = '100ms'";
 const LOCK_NOT_AVAILABLE: &str = "55P03";
+/// That of an extension's type may be outside the search path.
+const UNDEFINED_OPERATOR: &str = "42883";
 const FETCH_ROWS: usize = 128;
 /// How often the stream waits for a transaction that it has read to become visible.
 const VISIBILITY_ATTEMPTS: usize = 50;
@@ -31,7 +36,23 @@ pub struct Reader {
     /// The transactions that the stream had read before this reader have lower ids.
     horizon: u64,
     /// Those that have changed the table since, until they are known to be visible.
-    pub streamed: Vec<u32>,
+    streamed: Vec<u32>,
+}
+
+/// The rows of a chunk.
+pub enum Selection {
+    /// Those after the request's cursor.
+    Range(Request),
+    /// Those with the keys of these records, or with as many of the first as fit into a chunk.
+    Keys(Vec<Vec<Text>>),
+}
+
+/// What a table has for a key now.
+pub enum Reread {
+    Found(Vec<Cell>),
+    Gone,
+    /// A lock or a migration is in the way.
+    Unknown,
 }
 
 pub enum Attempt {
@@ -53,21 +74,89 @@ impl Reader {
         if !server.options.captures(&table.schema, &table.name)? {
             return Err(Error::fatal("the connector no longer reads it"));
         }
-        // A standby sends only what it has replayed.
-        let sql = "SELECT CASE WHEN pg_is_in_recovery() THEN 0 ELSE txid_current() END";
         Ok(Reader {
             table,
             published: Published::read(connection, &server.options).await?,
-            horizon: one_row(connection, sql).await?.parse(0)?,
+            horizon: 0,
             streamed: Vec::new(),
         })
+    }
+
+    /// Its chunks also include the transactions that the stream has read before.
+    pub async fn open_for_chunks(server: &mut Server, oid: u32) -> Result<Reader> {
+        let reader = Reader::open(server, oid).await?;
+        // A standby sends only what it has replayed.
+        let sql = "SELECT CASE WHEN pg_is_in_recovery() THEN 0 ELSE txid_current() END";
+        let horizon = one_row(&mut server.connection, sql).await?.parse(0)?;
+        Ok(Reader { horizon, ..reader })
+    }
+
+    /// The stream has a change of the table by this transaction.
+    pub fn note_streamed(&mut self, xid: u32) {
+        if self.streamed.last() != Some(&xid) {
+            self.streamed.push(xid);
+        }
+    }
+
+    /// A row as it is now, which may be later than the stream. `table` is how the stream has described it.
+    pub async fn reread(
+        &mut self,
+        connection: &mut Connection,
+        table: &Table,
+        key: Vec<Text>,
+    ) -> Result<Reread> {
+        if !self.streamed.is_empty() && !self.sees_all_streamed(connection).await? {
+            return Ok(Reread::Unknown);
+        }
+        let (listed, columns) = (&self.table, table.definition.columns.iter().enumerate());
+        let (mut selected, mut checks) = (Vec::new(), Vec::new());
+        for (index, column) in columns {
+            let name = identifier(&column.name);
+            checks.push(format!(
+                "pg_typeof({name})::oid = {}::oid",
+                column.data_type.declared.0
+            ));
+            selected.push(if table.uses(index) {
+                name
+            } else {
+                "NULL".into()
+            });
+        }
+        let sql = format!(
+            "SET LOCAL lock_timeout = '100ms';
+             SELECT {}::regclass = {}::oid AND {}, source.ctid IS NOT NULL, {}
+             FROM (SELECT) always LEFT JOIN {} source ON {} AND ({})",
+            literal(&listed.sql_name()),
+            listed.oid,
+            checks.join(" AND "),
+            selected.join(", "),
+            listed.sql_source(),
+            having_keys(table, &[key]),
+            self.published.row_filter(listed.oid)
+        );
+        Ok(
+            match connection.query(&sql).await.map(|mut rows| rows.pop()) {
+                Ok(Some(row)) if row.flag(0) && row.flag(1) => Reread::Found(
+                    row.0
+                        .into_iter()
+                        .skip(2)
+                        .map(|value| value.map_or(Cell::Null, Cell::Text))
+                        .collect(),
+                ),
+                Ok(Some(row)) if row.flag(0) => Reread::Gone,
+                Err(error) if error.is_retriable() && error.state != LOCK_NOT_AVAILABLE => {
+                    return Err(error.into());
+                }
+                _ => Reread::Unknown,
+            },
+        )
     }
 
     pub async fn read(
         &mut self,
         server: &mut Server,
         events: &mut Events,
-        request: &Request,
+        selection: &Selection,
     ) -> Result<Attempt> {
         let connection = &mut server.connection;
         if !self.sees_all_streamed(connection).await? {
@@ -80,7 +169,10 @@ impl Reader {
         );
         let attempt = match connection.query(&locking).await {
             Ok(rows) if rows.is_empty() => Ok(Attempt::Moved),
-            Ok(_) => self.select(connection, events, request).await,
+            Ok(_) => self
+                .select(connection, events, selection)
+                .await
+                .map(|chunk| Attempt::Read(Box::new(chunk))),
             Err(error) if error.state == LOCK_NOT_AVAILABLE => Ok(Attempt::Blocked),
             Err(error) if UNDEFINED.contains(&&*error.state) => Ok(Attempt::Moved),
             Err(error) => Err(error.into()),
@@ -132,15 +224,25 @@ impl Reader {
         &self,
         connection: &mut Connection,
         events: &mut Events,
-        request: &Request,
-    ) -> Result<Attempt> {
+        selection: &Selection,
+    ) -> Result<Chunk> {
         let Listed {
             oid, schema, name, ..
         } = &self.table;
         let mut definition = catalog::describe(connection, *oid, schema, name).await?;
         self.published.narrow(*oid, &mut definition);
+        events.check_generated_columns(&definition)?;
         // The log couldn't keep them up to date.
         definition.columns.retain(|it| !it.is_generated);
+        let is_required = |name: &String| {
+            definition
+                .columns
+                .iter()
+                .any(|column| column.name == *name && !column.is_nullable)
+        };
+        if definition.identity.is_empty() && definition.key.iter().all(is_required) {
+            definition.identity.clone_from(&definition.key);
+        }
         let mut keys = definition.identity.iter().chain(&definition.key);
         if definition.identity.is_empty() || keys.any(|it| definition.position(it).is_none()) {
             return Err(Error::fatal(
@@ -148,7 +250,52 @@ impl Reader {
             ));
         }
         let table = events.table(definition)?;
-        let order = Order::choose(&table);
+        match selection {
+            Selection::Range(request) => {
+                self.select_range(connection, table, request, events.options.chunk_rows)
+                    .await
+            }
+            Selection::Keys(keys) => self.select_keys(connection, table, keys).await,
+        }
+    }
+
+    async fn select_keys(
+        &self,
+        connection: &mut Connection,
+        table: Table,
+        mut keys: &[Vec<Text>],
+    ) -> Result<Chunk> {
+        let (order, filter) = (
+            Order::choose(&table),
+            self.published.row_filter(self.table.oid),
+        );
+        loop {
+            let condition = format!("{} AND ({filter})", having_keys(&table, keys));
+            let query = select(&self.table, &table, &order, &condition);
+            match fetch(connection, &query, usize::MAX >> 1).await {
+                Ok((rows, is_complete)) if is_complete || keys.len() == 1 => {
+                    return Ok(Chunk::of_keys(table, rows, keys));
+                }
+                Ok((rows, _)) => keys = &keys[..rows.len().clamp(1, keys.len() / 2)],
+                Err(error) if error.is_data() || error.state == UNDEFINED_OPERATOR => {
+                    let mut chunk = Chunk::of_keys(table, Vec::new(), keys);
+                    chunk.lookup.has_failed = true;
+                    return Ok(chunk);
+                }
+                Err(error) => return Err(error.into()),
+            }
+            connection.query("CLOSE chunk").await?;
+        }
+    }
+
+    async fn select_range(
+        &self,
+        connection: &mut Connection,
+        table: Table,
+        request: &Request,
+        limit: usize,
+    ) -> Result<Chunk> {
+        let (oid, order) = (&self.table.oid, Order::choose(&table));
         // After a change of the key, the table is read from its beginning.
         let is_valid = |cursor: &Cursor| {
             let earlier = Order::resume(&table.definition, cursor);
@@ -159,27 +306,56 @@ impl Reader {
             None => self.last_row(connection, &order).await?,
             end => end,
         };
-        events.position.offset.backlog.requests[0]
-            .end
-            .clone_from(&end);
-        let [after_cursor, after_end] =
-            [cursor, end].map(|it| it.map_or("true".into(), |it| order.after(&it)));
+        let [after_cursor, after_end] = [&cursor, &end].map(|bound| {
+            bound
+                .as_ref()
+                .map_or("true".into(), |bound| order.after(bound))
+        });
         let condition = format!(
             "{after_cursor} AND NOT ({after_end}) AND ({}) AND ({}\n)",
             self.published.row_filter(*oid),
             request.filter.as_deref().unwrap_or("true")
         );
         let query = select(&self.table, &table, &order, &condition);
-        let rows = fetch(connection, &query, events.options.chunk_rows).await?;
+        let (rows, _) = fetch(connection, &query, limit).await?;
         let cursor = rows.last().map(|Row(values)| {
             let key = values.iter().skip(table.definition.columns.len()).flatten();
             order.cursor(*oid, key.map(ToString::to_string).collect(), 1, 0)
         });
-        Ok(Attempt::Read(Box::new(Chunk::new(table, rows, cursor))))
+        let mut chunk = Chunk::new(table, rows);
+        chunk.progress = cursor.zip(end);
+        Ok(chunk)
     }
 }
 
-async fn fetch(connection: &mut Connection, query: &str, limit: usize) -> Result<Vec<Row>> {
+/// The condition for the rows whose records have these keys. A key with another number of columns has no row.
+fn having_keys(table: &Table, keys: &[Vec<Text>]) -> String {
+    let fitting = keys
+        .iter()
+        .filter(|key| key.len() == table.key_columns().len());
+    let tuples = Vec::from_iter(fitting.map(|key| {
+        let values = key.iter().zip(table.key_columns());
+        join(
+            values.map(|(text, column)| format!("{}::{}", literal(text), column.version.sql_type)),
+            ", ",
+        )
+    }));
+    let columns = join(
+        table.key_columns().map(|column| identifier(&column.name)),
+        ", ",
+    );
+    match tuples.is_empty() {
+        true => "false".into(),
+        false => format!("({columns}) IN (VALUES ({}))", tuples.join("), (")),
+    }
+}
+
+/// The first rows of the query, and whether they are all.
+async fn fetch(
+    connection: &mut Connection,
+    query: &str,
+    limit: usize,
+) -> Result<(Vec<Row>, bool), SqlError> {
     // As a prepared statement, so that a signal's filter can't add other statements.
     let declaration = format!("DECLARE chunk NO SCROLL CURSOR FOR {query} LIMIT {limit}");
     connection.query_with(&declaration, &[]).await?;
@@ -195,11 +371,11 @@ async fn fetch(connection: &mut Connection, query: &str, limit: usize) -> Result
         bytes += values.map(|it| it.len()).sum::<usize>();
         rows.extend(fetched);
         if is_last {
-            break;
+            return Ok((rows, true));
         }
         count = FETCH_ROWS.min(count * 4);
     }
-    Ok(rows)
+    Ok((rows, false))
 }
 
 /// A position after all visible transactions, including those that haven't been flushed. The stream only gets there once it

@@ -4,6 +4,7 @@ mod exactly_once;
 mod formats;
 mod incremental;
 mod java;
+mod migrations;
 mod publications;
 mod row_keys;
 mod setup;
@@ -14,7 +15,7 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use klamm_connect::{Config, ErrorKind, Record, Reporter, Value};
+use klamm_connect::{Config, ErrorKind, Record, Reporter, SetChange, SetPage, SetPosition, Value};
 
 use super::*;
 use crate::postgres::connection::Connection;
@@ -37,9 +38,21 @@ struct Task {
 struct Reports {
     warnings: Mutex<Vec<String>>,
     gauges: Mutex<BTreeMap<&'static str, i64>>,
+    sets: Mutex<Vec<SetChange>>,
 }
 
+#[async_trait]
 impl Reporter for Reports {
+    /// In small pages.
+    async fn read_set(&self, set: u32, (_, from): SetPosition) -> Result<SetPage> {
+        let entries = self.sets.lock().unwrap().clone().into_iter().zip(1..);
+        let page = Vec::from_iter(entries.skip(from as usize).take(5));
+        let end = (0, from + page.len() as i64);
+        let own = page.into_iter().filter(|(change, _)| change.set == set);
+        let changes = own.map(|(change, next)| (change, (0, next))).collect();
+        Ok(SetPage { changes, end })
+    }
+
     fn gauge(&self, name: &'static str, value: i64) {
         self.gauges.lock().unwrap().insert(name, value);
     }
@@ -60,6 +73,7 @@ impl Task {
             ("database.dbname", "postgres"),
             ("plugin.name", "pgoutput"),
             ("topic.prefix", "db"),
+            ("klamm.exact", "false"),
         ];
         Task {
             config: common
@@ -113,11 +127,14 @@ impl Task {
 
     fn commit(&mut self, batch: Batch) {
         self.records.extend(batch.records);
-        self.offsets = batch
-            .offsets
-            .into_iter()
-            .filter_map(|(partition, offset)| Some((partition, offset?)))
-            .collect();
+        for (partition, offset) in batch.offsets {
+            self.offsets.retain(|(other, _)| *other != partition);
+            self.offsets
+                .extend(offset.map(|offset| (partition, offset)));
+        }
+        self.offsets
+            .sort_by_key(|(partition, _)| !partition.contains_key("server"));
+        self.reports.sets.lock().unwrap().extend(batch.set_changes);
         batch.on_commit.unwrap()();
     }
 

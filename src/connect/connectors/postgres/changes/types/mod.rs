@@ -11,7 +11,9 @@ use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE};
 use bytes::Bytes;
 use klamm_connect::{ConfigError, Schema, Settings, Struct, Text, Type, Value};
+use serde::{Deserialize, Serialize};
 
+use super::options;
 use crate::postgres::markers;
 pub use defaults::default;
 use numeric::DecimalMode;
@@ -30,7 +32,7 @@ const WITHOUT_ARRAYS: [&str; 8] = [
 ];
 
 /// A column's type, with domains resolved. For an array, most fields describe its elements.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct DataType {
     /// The column's own type and modifier.
     pub declared: (u32, i32),
@@ -122,7 +124,8 @@ impl Modes {
             decimal: DecimalMode::named(settings.text("decimal.handling.mode")),
             money_scale: settings.integer("money.fraction.digits"),
             time: TimeMode::named(settings.text("time.precision.mode")),
-            has_interval_strings: settings.text("interval.handling.mode") == "string",
+            has_interval_strings: options::choice(settings, "interval.handling.mode", "string")
+                == "string",
             has_hstore_maps: settings.text("hstore.handling.mode") == "map",
             includes_unknown: settings.boolean("include.unknown.datatypes"),
             placeholder: markers::placeholder(settings)?.into(),

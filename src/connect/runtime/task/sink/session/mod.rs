@@ -149,7 +149,7 @@ impl<'a> Session<'a> {
             Err(error) if error.is_retriable() => self
                 .attempt
                 .errors
-                .warn(format_args!("can't commit its offsets now: {error}")),
+                .warn_of_delay(format_args!("can't commit its offsets now: {error}")),
             Err(error) => return Err(client_error(error)),
         }
         Ok(())

@@ -1,0 +1,10 @@
+ALTER TABLE pgbench_tellers ADD hired timestamptz NOT NULL DEFAULT now(), ADD badge uuid DEFAULT gen_random_uuid();
+ALTER TABLE pgbench_branches ADD is_open boolean DEFAULT true; ALTER TABLE pgbench_branches ALTER is_open SET DEFAULT false;
+ALTER TABLE pgbench_accounts DROP filler;
+ALTER TABLE pgbench_accounts ALTER abalance TYPE numeric(12, 2);
+ALTER TABLE pgbench_tellers ALTER tid TYPE bigint;
+ALTER TABLE pgbench_tellers RENAME filler TO note;
+ALTER TABLE rates ALTER since TYPE timestamp USING since + interval '9 hours';
+UPDATE rates SET rank = rank + 1;
+TRUNCATE rates; INSERT INTO rates VALUES (1, now(), 0.5), (2, now(), 0.7);
+CREATE TABLE staging (LIKE rates INCLUDING ALL); ALTER TABLE staging REPLICA IDENTITY FULL; INSERT INTO staging VALUES (2, now(), 0.8), (3, now(), 0.9); DROP TABLE rates; ALTER TABLE staging RENAME TO rates;

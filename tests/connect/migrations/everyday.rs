@@ -1,0 +1,176 @@
+//! Everyday migrations, each with the shortest statements that show it.
+
+use std::process::Command;
+
+use klamm_harness::binary;
+use klamm_harness::sql::{Ended, assert_mentions};
+
+use super::pipeline::{Converter, Pipeline, Servers, Setup};
+use crate::postgresql_server::repository_file;
+
+const TABLE: &str = "
+    CREATE TABLE orders (k1 integer PRIMARY KEY, customer text NOT NULL, day date, amount integer NOT NULL);
+    INSERT INTO orders VALUES (1, 'Ada', '2024-05-06', 10), (2, 'Grace', NULL, 20), (3, 'Edsger', '2024-07-08', 30)";
+
+/// The source's config has nothing but what Debezium needs.
+fn start<'a>(servers: &'a mut Servers, converter: Converter, preparation: &str) -> Pipeline<'a> {
+    servers.database.sql(&format!("{TABLE}; {preparation}"));
+    let setup = Setup {
+        converter,
+        is_exact: false,
+        partitions: 1,
+        publishes_all_tables: true,
+    };
+    let mut pipeline = Pipeline::start(servers, setup, &["orders"]);
+    pipeline.await_equal_copies();
+    pipeline
+}
+
+fn check(converter: Converter, preparation: &str, migrations: &[&str]) {
+    let mut servers = Servers::start();
+    let mut pipeline = start(&mut servers, converter, preparation);
+    for migration in migrations {
+        println!("  {migration}");
+        pipeline
+            .servers
+            .database
+            .sql(&format!("BEGIN; {migration}; COMMIT"));
+        pipeline.await_equal_copies();
+    }
+}
+
+#[test]
+#[ignore = "needs PostgreSQL, MinIO and klamm-sql"]
+fn old_rows_get_the_values_of_a_filled_column() {
+    check(
+        Converter::Default,
+        "",
+        &[
+            "ALTER TABLE orders ADD created timestamptz DEFAULT now(),
+             ADD token uuid DEFAULT gen_random_uuid(), ADD number serial;
+         UPDATE orders SET amount = 11 WHERE k1 = 1",
+            "ALTER TABLE orders ADD verified boolean DEFAULT true;
+         ALTER TABLE orders ALTER verified SET DEFAULT false",
+        ],
+    );
+}
+
+#[test]
+#[ignore = "needs PostgreSQL, MinIO and klamm-sql"]
+fn columns_follow_their_types_names_and_constraints() {
+    check(
+        Converter::Default,
+        "",
+        &[
+            "ALTER TABLE orders ALTER day TYPE timestamp;
+         UPDATE orders SET day = '2024-05-06 07:08:09' WHERE k1 = 1",
+            "ALTER TABLE orders ALTER amount DROP NOT NULL; UPDATE orders SET amount = NULL WHERE k1 = 2",
+            "ALTER TABLE orders ALTER k1 TYPE bigint, ALTER amount TYPE numeric;
+         INSERT INTO orders VALUES (5000000000, 'Alan', NULL, 0.5)",
+            "ALTER TABLE orders RENAME customer TO buyer",
+            "ALTER TABLE orders DROP buyer; INSERT INTO orders VALUES (4)",
+        ],
+    );
+}
+
+#[test]
+#[ignore = "needs PostgreSQL, MinIO and klamm-sql"]
+fn rows_that_vanish_without_a_delete_are_deleted() {
+    check(
+        Converter::Default,
+        "",
+        &[
+            "CREATE TABLE staging (LIKE orders INCLUDING ALL);
+         INSERT INTO staging VALUES (3, 'Barbara', NULL, 1), (4, 'Alan', NULL, 2);
+         DROP TABLE orders; ALTER TABLE staging RENAME TO orders",
+            "TRUNCATE orders; INSERT INTO orders VALUES (4, 'Donald', NULL, 3)",
+        ],
+    );
+}
+
+#[test]
+#[ignore = "needs PostgreSQL, MinIO and klamm-sql"]
+fn rows_may_take_each_others_keys() {
+    let deferrable = "ALTER TABLE orders DROP CONSTRAINT orders_pkey, ADD PRIMARY KEY (k1) DEFERRABLE, REPLICA IDENTITY FULL";
+    check(
+        Converter::Default,
+        deferrable,
+        &["UPDATE orders SET k1 = k1 + 1"],
+    );
+}
+
+#[test]
+#[ignore = "needs PostgreSQL, MinIO and klamm-sql"]
+fn avro_takes_a_new_required_column() {
+    check(
+        Converter::Avro,
+        "",
+        &[
+            "ALTER TABLE orders ADD state text; UPDATE orders SET state = 'new';
+         ALTER TABLE orders ALTER state SET NOT NULL",
+        ],
+    );
+}
+
+#[test]
+#[ignore = "needs PostgreSQL, MinIO and klamm-sql"]
+fn verify_finds_and_repairs_what_was_changed_by_hand() {
+    let mut servers = Servers::start();
+    let mut pipeline = start(&mut servers, Converter::Default, "");
+    assert_mentions(
+        &pipeline.verify(&[]).stdout(),
+        &["public.orders equals", "3 rows"],
+    );
+
+    pipeline.servers.database.sql(
+        "\\connect reports
+         UPDATE shop1_public_orders SET customer = 'Eve' WHERE k1 = 1;
+         UPDATE shop1_public_orders SET k1 = 4 WHERE k1 = 2",
+    );
+    let ended = pipeline.verify(&[]);
+    ended.assert_refused(&["--repair"]);
+    let shown = String::from_utf8_lossy(&ended.0.stdout);
+    let words = Vec::from_iter(shown.split_whitespace()).join(" ");
+    let rows = [
+        "k1=1 customer Ada Eve",
+        "k1=2 - (a row) (no row)",
+        "k1=4 - (no row) (a row)",
+    ];
+    assert_mentions(&words, &rows);
+
+    assert_mentions(&pipeline.verify(&["--repair"]).stdout(), &["3 repaired"]);
+    pipeline.await_equal_copies();
+}
+
+#[test]
+#[ignore = "needs PostgreSQL, MinIO and klamm-sql"]
+fn verify_takes_no_change_on_its_way_for_a_difference() {
+    let mut servers = Servers::start();
+    let pipeline = start(&mut servers, Converter::Default, "");
+    let sink = pipeline.name("postgres");
+    pipeline.connect.act(&sink, "pause");
+    pipeline.connect.await_tasks(&sink, "PAUSED");
+    pipeline
+        .servers
+        .database
+        .sql("UPDATE orders SET amount = 0");
+    let ended = pipeline.verify(&["--repair"]);
+    ended.assert_refused(&["not all copies could be compared"]);
+    assert_mentions(&String::from_utf8_lossy(&ended.0.stdout), &["is paused"]);
+
+    pipeline.connect.act(&sink, "resume");
+    pipeline.connect.await_tasks(&sink, "RUNNING");
+    pipeline
+        .servers
+        .database
+        .sql("ALTER TABLE orders ADD token uuid DEFAULT gen_random_uuid()");
+    assert_mentions(&pipeline.verify(&[]).stdout(), &["public.orders equals"]);
+}
+
+#[test]
+#[ignore = "needs PostgreSQL"]
+fn the_example_survives_ten_migrations_and_a_kill() {
+    let mut example = Command::new(repository_file("examples/migrations/run"));
+    let said = Ended(example.env("KLAMM", binary::path()).output().unwrap()).stdout();
+    assert_eq!(said.matches("ok: ").count(), 2, "{said}");
+}
