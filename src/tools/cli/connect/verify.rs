@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Named;
 use crate::error::CliError;
-use crate::output::{Output, Table, Text, inform, thousands, warn};
+use crate::output::{Output, Table, Text, counted, inform, thousands, warn};
 use check::{Check, Difference, Mode, Pair};
 
 /// Compare PostgreSQL tables with their copies, while both are in use. Exits with 1 if rows differ
@@ -135,19 +135,19 @@ fn wants_repair() -> Result<bool, CliError> {
 impl Report {
     fn text(&self) -> Text {
         let Report { table, copy, .. } = self;
-        let rows = thousands(self.rows);
+        let rows = counted(self.rows, "row");
         let mut summary = match (&self.error, self.differing, self.repaired) {
             (Some(error), 0, _) => format!("{table} can't be compared with its copy: {error}"),
             (Some(error), ..) => {
                 format!("{table} differs from {copy}, and the comparison has ended early: {error}")
             }
-            (None, 0, 0) => format!("{table} equals {copy}: {rows} rows"),
+            (None, 0, 0) => format!("{table} equals {copy}: {rows}"),
             (None, 0, repaired) => format!(
-                "{table} equals {copy} again: {rows} rows, {} repaired",
+                "{table} equals {copy} again: {rows}, {} repaired",
                 thousands(repaired)
             ),
             (None, differing, _) => format!(
-                "{table} differs from {copy}: {rows} rows, {} different",
+                "{table} differs from {copy}: {rows}, {} different",
                 thousands(differing)
             ),
         };

@@ -104,10 +104,10 @@ impl Copier {
         index: usize,
         error: Error,
     ) -> Result<bool> {
-        let digest = events.migrations.digest.clone();
+        let earlier = events.migrations.tables[index].fingerprint.clone();
         look::look_at_all(server, events).await?;
-        if events.migrations.digest == digest {
-            let tracked = events.migrations.table_mut(index);
+        let tracked = events.migrations.table_mut(index);
+        if tracked.fingerprint == earlier && tracked.presence == Presence::Present {
             tracked.interrupt();
             let plan = tracked.pending.take().filter(|plan| !plan.is_optional());
             if let Some(plan) = plan {
