@@ -2,11 +2,12 @@
 
 use std::process::Command;
 
-use klamm_harness::binary;
 use klamm_harness::sql::{Ended, assert_mentions};
+use klamm_harness::{binary, eventually};
+use serde_json::Value;
 
 use super::pipeline::{Converter, Pipeline, Servers, Setup};
-use crate::postgresql_server::repository_file;
+use crate::postgresql_server::{PostgreSql, repository_file};
 
 const TABLE: &str = "
     CREATE TABLE orders (k1 integer PRIMARY KEY, customer text NOT NULL, day date, amount integer NOT NULL);
@@ -173,4 +174,58 @@ fn the_example_survives_ten_migrations_and_a_kill() {
     let mut example = Command::new(repository_file("examples/migrations/run"));
     let said = Ended(example.env("KLAMM", binary::path()).output().unwrap()).stdout();
     assert_eq!(said.matches("ok: ").count(), 2, "{said}");
+}
+
+#[test]
+#[ignore = "needs PostgreSQL, MinIO and klamm-sql"]
+fn a_wider_key_keeps_the_values_of_the_users_own_columns() {
+    let mut servers = Servers::start();
+    let pipeline = start(&mut servers, Converter::Default, "");
+    let database = &pipeline.servers.database;
+    let in_copy = |sql: &str| database.sql(&format!("\\connect reports\n{sql}"));
+    in_copy(
+        "ALTER TABLE shop1_public_orders ADD note text;
+         UPDATE shop1_public_orders SET note = 'own'",
+    );
+    database.sql("ALTER TABLE orders ALTER k1 TYPE bigint USING k1, ALTER amount TYPE int USING 0");
+    assert_mentions(&pipeline.verify(&[]).stdout(), &["public.orders equals"]);
+    assert_eq!(in_copy("SELECT count(note) FROM shop1_public_orders"), "3");
+}
+
+#[test]
+#[ignore = "needs PostgreSQL, MinIO and klamm-sql"]
+fn two_sources_share_a_copy_which_no_repair_empties() {
+    let mut servers = Servers::start();
+    let pipeline = start(&mut servers, Converter::Default, "");
+    let (connect, database) = (&pipeline.connect, &pipeline.servers.database);
+    let config_of = |role| {
+        connect.ok(
+            "GET",
+            &format!("/connectors/shop1-{role}/config"),
+            &Value::Null,
+        )
+    };
+    database.sql(
+        "CREATE DATABASE branch;
+         \\connect branch
+         CREATE TABLE orders (k1 int PRIMARY KEY, customer text, day date, amount int);
+         INSERT INTO orders VALUES (9, 'Alan', NULL, 1)",
+    );
+    let (mut source, mut sink) = (config_of("source"), config_of("postgres"));
+    for key in ["database.dbname", "topic.prefix", "slot.name"] {
+        source[key] = "branch".into();
+    }
+    source["database.password"] = PostgreSql::PASSWORD.into();
+    sink["connection.password"] = PostgreSql::PASSWORD.into();
+    sink["topics"] = "branch.public.orders".into();
+    sink["collection.name.format"] = "shop1_public_orders".into();
+    connect.start("branch-source", &source);
+    connect.start("branch-sink", &sink);
+    let count = || database.sql("\\connect reports\nSELECT count(*) FROM shop1_public_orders");
+    eventually("the copy has the branch's row", || count() == "4");
+    database.sql("INSERT INTO orders VALUES (4, 'Barbara', NULL, 1)");
+    eventually("the copy has the first source's row", || count() == "5");
+
+    pipeline.verify(&["--repair"]).assert_refused(&["differs"]);
+    assert_eq!(count(), "5");
 }

@@ -8,6 +8,10 @@ pub const INFINITE_DAYS: [i64; 2] = [2_146_033_979, -2_147_472_691];
 /// `infinity` and `-infinity` as timestamps.
 pub const INFINITE_MILLIS: [i64; 2] = [9_223_372_036_825_200_000, -9_223_372_036_832_400_000];
 
+/// The header of a delete whose row follows at once, with the same key in another form. Only consumers that compare keys as
+/// bytes need the delete.
+pub const ROW_FOLLOWS: &str = "__klamm.row.follows";
+
 /// What stands for a large value that an update didn't change.
 pub fn placeholder(settings: &Settings) -> Result<Vec<u8>, ConfigError> {
     const KEY: &str = "unavailable.value.placeholder";
@@ -29,7 +33,7 @@ pub fn placeholder_uuid(placeholder: &[u8]) -> String {
 #[derive(Clone, Debug, PartialEq)]
 pub struct LayoutMark {
     pub version: u64,
-    /// As `schema.table`.
+    /// The table's topic before any transform, which also tells the tables of two sources apart.
     pub table: String,
     /// The old and new names of fields.
     pub renamed: Vec<(String, String)>,
@@ -38,7 +42,7 @@ pub struct LayoutMark {
 impl LayoutMark {
     const HEADER: &str = "__klamm.layout";
 
-    /// Such as `v1767225600000 ["public.orders",[]]`. The letter keeps a header converter from reading it as a number or a list.
+    /// Such as `v1767225600000 ["shop.public.orders",[]]`. The letter keeps a header converter from reading it as a number or a list.
     pub fn header(&self) -> Header {
         let text = format!(
             "v{} {}",

@@ -87,6 +87,12 @@ struct End {
 impl Call<'_> {
     /// The pairs in which a connector is the source or the sink.
     pub(super) async fn list_copies(&self, name: &str) -> Answer {
+        let (pairs, obstacles) = self.all_pairs(name).await?;
+        ok(json!({ "copies": pairs, "obstacles": obstacles }))
+    }
+
+    /// Also returns why other connectors' tables aren't known.
+    async fn all_pairs(&self, name: &str) -> Result<(Vec<Pair>, Vec<String>), HttpError> {
         let connector = self.manage(name, no_connector).await?;
         let own = self.end(&connector).await?;
         let is_source = verify::is_source(own.config.connector);
@@ -103,12 +109,7 @@ impl Call<'_> {
             .iter()
             .filter(|(_, other)| other.kind == kind)
         {
-            let class = other
-                .config
-                .get(CLASS)
-                .map(|class| class.to_lowercase())
-                .unwrap_or_default();
-            if !(class.contains("postgres") || class.contains("jdbc")) || !self.may_manage(other) {
+            if !is_for_databases(other) || !self.may_manage(other) {
                 continue;
             }
             let found = async {
@@ -125,7 +126,41 @@ impl Call<'_> {
             }
         }
         note_shared_copies(&mut pairs);
-        ok(json!({ "copies": pairs, "obstacles": obstacles }))
+        Ok((pairs, obstacles))
+    }
+
+    /// The rows of another topic would look like leftovers, and a repair would delete them.
+    async fn check_only_writer(&self, sink: &End, pair: &Pair) -> Result<(), HttpError> {
+        let state = self.worker.store.current().await?;
+        let image = self.worker.host.image();
+        let database = |end: &End| {
+            verify::database_of((&end.config.connector.plugin, &end.config.settings)).ok()
+        };
+        for (name, connector) in state
+            .connectors
+            .iter()
+            .filter(|(_, other)| other.kind == Kind::Sink && is_for_databases(other))
+        {
+            let Ok(other) = self.end(connector).await else {
+                continue;
+            };
+            if !verify::is_sink(other.config.connector) || database(&other) != database(sink) {
+                continue;
+            }
+            let topics = image.topics().map(|topic| topic.name.as_str());
+            let tables = tables_of(&other.config, topics)
+                .map_err(|error| failure([sink, &other], &error))?;
+            if tables
+                .iter()
+                .any(|(topic, table)| *table == pair.copy && *topic != pair.topic)
+            {
+                return Err(bad_request(format!(
+                    "connector {name} writes another topic to a table {} too",
+                    pair.copy
+                )));
+            }
+        }
+        Ok(())
     }
 
     /// `name` is the sink's.
@@ -135,9 +170,14 @@ impl Call<'_> {
         let source = self
             .end(&*self.manage(&request.source, no_connector).await?)
             .await?;
-        let mut pairs = self.pairs(&source, &sink).await?;
-        note_shared_copies(&mut pairs);
-        let pair = pairs.into_iter().find(|pair| pair.table == request.table);
+        let pairs = match request.step {
+            // Another source may write to the same topic.
+            Step::Repair(_) => self.all_pairs(name).await?.0,
+            _ => self.pairs(&source, &sink).await?,
+        };
+        let pair = pairs
+            .into_iter()
+            .find(|pair| pair.source == request.source && pair.table == request.table);
         let pair =
             pair.ok_or_else(|| bad_request(format!("Connector {name} doesn't copy this table")))?;
         if let Some(obstacle) = pair.obstacle {
@@ -151,6 +191,7 @@ impl Call<'_> {
         ok(match step {
             Step::Drain(state) => json!(self.drain(&source, &sink, &pair, state).await?),
             Step::Repair(ref keys) => {
+                self.check_only_writer(&sink, &pair).await?;
                 let event = event(
                     "repair_copy",
                     name,
@@ -360,6 +401,31 @@ fn pairs_of(
     Ok(pairs)
 }
 
+/// Those of the topics that a sink reads, each with its table.
+fn tables_of<'a>(
+    sink: &ConnectorConfig,
+    topics: impl Iterator<Item = &'a str>,
+) -> Result<Vec<(String, String)>> {
+    let (mut routers, _) = routers(&sink.transforms)?;
+    let is_read = |topic: &&str| matches!(&sink.role, Role::Sink(own) if own.topics.include(topic));
+    let routed = topics
+        .filter(is_read)
+        .map(|topic| Ok((topic.into(), route(&mut routers, topic)?)));
+    verify::tables_of(
+        (&sink.connector.plugin, &sink.settings),
+        routed.collect::<Result<_>>()?,
+    )
+}
+
+/// Whether its class may be one for PostgreSQL, which saves parsing the others' configs.
+fn is_for_databases(connector: &Connector) -> bool {
+    let class = connector
+        .config
+        .get(CLASS)
+        .map(|class| class.to_lowercase());
+    class.is_some_and(|class| class.contains("postgres") || class.contains("jdbc"))
+}
+
 /// A chain of only the routers among the transforms, and the class of the first transform that may change rows.
 fn routers(transforms: &Config) -> Result<(Chain, Option<String>)> {
     let aliases = transforms
@@ -373,9 +439,14 @@ fn routers(transforms: &Config) -> Result<(Chain, Option<String>)> {
             transforms.get(&format!("transforms.{alias}.type"))?.trim(),
         ))
     }));
-    let unknown = classes
-        .iter()
-        .find(|(_, class)| !HARMLESS.iter().any(|name| class.ends_with(name)));
+    // With `rewrite`, the copy is meant to keep deleted rows.
+    let rewrites = transforms
+        .values()
+        .any(|value| value.trim().starts_with("rewrite"));
+    let unknown = classes.iter().find(|(_, class)| {
+        !HARMLESS.iter().any(|name| class.ends_with(name))
+            || rewrites && HARMLESS[..2].iter().any(|name| class.ends_with(name))
+    });
     let (kept, others): (Vec<_>, Vec<_>) = classes
         .iter()
         .partition(|(_, class)| class.ends_with(ROUTER));

@@ -12,18 +12,28 @@ pub struct Copies(Options);
 impl Copies {
     /// `plugin` is that of one of the two sinks.
     pub fn new(plugin: &Plugin, settings: &Settings) -> Result<Copies> {
+        let copies = Copies::of_any(plugin, settings)?;
+        match copies.0.mode == InsertMode::Upsert && copies.0.deletes {
+            true => Ok(copies),
+            false => Err(Error::data(
+                "its tables aren't copies, which need insert.mode=upsert and delete.enabled=true",
+            )),
+        }
+    }
+
+    /// Also for a sink that only adds rows.
+    pub fn of_any(plugin: &Plugin, settings: &Settings) -> Result<Copies> {
         let takes_events = plugin.class == DEBEZIUM_SINK.plugin.class;
         let mut options = match takes_events {
             true => Options::new(&debezium::translate(settings)?)?,
             false => Options::new(settings)?,
         };
         options.takes_events = takes_events;
-        match options.mode == InsertMode::Upsert && options.deletes {
-            true => Ok(Copies(options)),
-            false => Err(Error::data(
-                "its tables aren't copies, which need insert.mode=upsert and delete.enabled=true",
-            )),
-        }
+        Ok(Copies(options))
+    }
+
+    pub fn database(&self) -> &str {
+        &self.0.endpoint.database
     }
 
     /// The name in SQL of the table for a topic.

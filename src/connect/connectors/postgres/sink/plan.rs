@@ -15,7 +15,7 @@ use super::spelling::Locale;
 use super::statement::{Outcome, Plan};
 use super::table::{self, Table};
 use crate::postgres::connection::{Connection, identifier};
-use crate::postgres::markers::LayoutMark;
+use crate::postgres::markers::{LayoutMark, ROW_FOLLOWS};
 
 /// A batch ends once its parameters have this many bytes.
 const BATCH_BYTES: usize = 8 * 1024 * 1024;
@@ -125,6 +125,15 @@ impl<'a, 'r> Planner<'a, 'r> {
             ));
         }
         self.options.selection.check_key(record)?;
+        // The row keeps the values of the user's own columns, and its children.
+        if is_tombstone
+            && record
+                .headers
+                .iter()
+                .any(|header| header.name == ROW_FOLLOWS)
+        {
+            return Ok(Turn::Taken);
+        }
         let (key, value) = (record.key.schema.clone(), record.value.schema.clone());
         let shape = (
             record.topic.clone(),

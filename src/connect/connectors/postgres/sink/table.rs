@@ -17,7 +17,8 @@ const DESCRIBE: &str = "
     SELECT c.oid, c.relkind IN ('r', 'p', 'v', 'f') AND c.oid >= 16384,
         a.attname, a.attnotnull, a.attgenerated <> '', t.typcategory = 'A', e.typcategory, p.proname,
         greatest(a.atttypmod, t.typtypmod), a.attidentity = 'a', ltrim(coalesce(b.typname, e.typname), '_'),
-        a.atthasdef OR a.attidentity <> '',
+        a.atthasdef OR a.attidentity <> '' OR t.typdefault IS NOT NULL OR c.relhasrules
+            OR EXISTS (SELECT FROM pg_catalog.pg_trigger WHERE tgrelid = c.oid AND tgtype & 7 = 7),
         (SELECT conname FROM pg_catalog.pg_constraint WHERE conrelid = c.oid AND contype = 'p')
     FROM pg_catalog.pg_class c
     LEFT JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped
@@ -53,7 +54,7 @@ pub struct Column {
     pub is_generated: bool,
     /// `GENERATED ALWAYS AS IDENTITY`: an insert can set it, but no update.
     pub is_always_identity: bool,
-    /// Whether an insert may leave it out, even if it is required.
+    /// Whether an insert may leave it out, even if it is required. A trigger before each insert may fill it too.
     pub has_default: bool,
     pub precision: Option<Precision>,
     /// The name of its type, if there is a wider one.

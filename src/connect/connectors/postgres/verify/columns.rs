@@ -46,6 +46,14 @@ pub async fn pair(
     if original.key_columns == 0 {
         return Err(Error::data("it has no key"));
     }
+    let encoding = "SHOW server_encoding";
+    let (own, copied) = (
+        original.connection.query(encoding).await?,
+        connection.query(encoding).await?,
+    );
+    if own.first().map(|row| row.text(0)) != copied.first().map(|row| row.text(0)) {
+        return Err(Error::data("the two databases have different encodings"));
+    }
     let own_types = types(&mut original.connection, &format!("{}::oid", original.oid)).await?;
     let copied_types = types(connection, &format!("to_regclass({})", literal(copy))).await?;
     let mut pairings = Vec::new();
@@ -86,7 +94,8 @@ pub async fn pair(
             Error::data(format!(
                 "its column {name} is of type {}, which can't be compared \
                  with the copy's {}: leave it out with --ignore-column",
-                own_type.name, copied_types[&copied].name
+                own_type.name,
+                copied_types.get(&copied).unwrap_or(own_type).name
             ))
         })?;
         pairings.push(Pairing {

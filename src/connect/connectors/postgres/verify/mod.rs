@@ -53,6 +53,23 @@ pub fn copy_of(sink: (&Plugin, &Settings), topic: &str) -> Result<String> {
     Copies::new(sink.0, sink.1)?.table(topic)
 }
 
+/// The name of the database that a sink writes to. Its host may have many names.
+pub fn database_of(sink: (&Plugin, &Settings)) -> Result<String> {
+    Ok(Copies::of_any(sink.0, sink.1)?.database().into())
+}
+
+/// Takes topics with their names after the sink's transforms, and returns them with the names in SQL of their tables.
+pub fn tables_of(
+    sink: (&Plugin, &Settings),
+    topics: Vec<(String, String)>,
+) -> Result<Vec<(String, String)>> {
+    let tables = Copies::of_any(sink.0, sink.1)?;
+    let named = topics
+        .into_iter()
+        .filter_map(|(topic, routed)| Some((topic, tables.table(&routed).ok()?)));
+    Ok(named.collect())
+}
+
 /// A position in the source's log after all that has happened so far.
 pub async fn log_end(source: &Settings, context: TaskContext) -> Result<u64> {
     Originals::open(source, context).await?.log_end().await
@@ -141,18 +158,18 @@ impl Comparison {
         let (began, mut compared) = (Instant::now(), Compared::default());
         compared.estimate = self.original.estimate().await?;
         loop {
-            let mut last = self.original.key_after(after.as_ref(), RANGE_ROWS).await?;
+            let last = self
+                .original
+                .key_at((after.as_ref(), None), RANGE_ROWS)
+                .await?;
+            // The copy may have many rows that the original lacks.
             let range = (after.as_ref(), last.as_ref());
-            let (mut sum, sum_of_copy) =
+            let last = self.copy.key_at(range, 2 * RANGE_ROWS).await?.or(last);
+            let range = (after.as_ref(), last.as_ref());
+            let (sum, sum_of_copy) =
                 tokio::try_join!(self.original.sum(range), self.copy.sum(range))?;
-            if sum_of_copy.rows > 2 * RANGE_ROWS as u64 {
-                last = self.copy.key_after(after.as_ref(), RANGE_ROWS).await?;
-                sum = self.original.sum((after.as_ref(), last.as_ref())).await?;
-            }
             if sum != sum_of_copy {
-                compared
-                    .suspects
-                    .extend(self.suspects((after.as_ref(), last.as_ref())).await?);
+                compared.suspects.extend(self.suspects(range).await?);
             }
             compared.rows += sum.rows;
             after = last;

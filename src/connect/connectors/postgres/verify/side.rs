@@ -119,8 +119,8 @@ impl Side {
             .unwrap_or(0))
     }
 
-    /// The key of the row that is so many rows after a key, if there is one.
-    pub async fn key_after(&mut self, after: Option<&Key>, rows: usize) -> Result<Option<Key>> {
+    /// The key of the row that is so many rows into a range, if there is one.
+    pub async fn key_at(&mut self, range: Range<'_>, rows: usize) -> Result<Option<Key>> {
         // With positions, since the texts have the names of their columns.
         let (count, columns) = (
             self.key_columns,
@@ -128,7 +128,7 @@ impl Side {
         );
         let rest = format!(
             "{} ORDER BY {} OFFSET {} LIMIT 1",
-            self.within((after, None)),
+            self.within(range),
             join(count + 1..=2 * count, ", "),
             rows - 1
         );

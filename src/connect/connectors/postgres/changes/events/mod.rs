@@ -78,6 +78,10 @@ impl Event {
         }
     }
 
+    fn with_flag(self, name: &'static str) -> Event {
+        self.with_header(name, Data::new(&Schema::of(Type::Boolean), true))
+    }
+
     fn with_header(self, name: &'static str, data: Data) -> Event {
         Event {
             header: Some(Header {
@@ -195,14 +199,20 @@ impl Events {
         self.push(table, Provenance::Snapshot(marker, xid), event, cells)
     }
 
-    /// A row that has vanished without a change in the log.
-    pub fn delete(&mut self, table: &mut Table, key: &[Text]) -> Result<()> {
+    /// A row that has vanished without a change in the log. `flag` is the name of a header.
+    pub fn delete(
+        &mut self,
+        table: &mut Table,
+        key: &[Text],
+        flag: Option<&'static str>,
+    ) -> Result<()> {
         let cells = table.cells_of_key(key).unwrap_or_default();
         let before = table.values(&cells, &mut self.warnings)?;
         let Some(key) = table.key(&cells, false) else {
             return self.without_key(table);
         };
         let event = Event::new("d", key, Some(before), None);
+        let event = flag.into_iter().fold(event, Event::with_flag);
         self.push(
             table,
             Provenance::Snapshot("incremental", None),
@@ -292,7 +302,7 @@ impl Events {
         }
         let mut event = Event::new("t", Data::default(), None, None);
         if self.migrations.has_keys(&table.definition) {
-            event = event.with_header(DELETES_FOLLOW, Data::new(&Schema::of(Type::Boolean), true));
+            event = event.with_flag(DELETES_FOLLOW);
         }
         self.push(table, Provenance::Log(lsn), event, &[])
     }

@@ -131,6 +131,13 @@ impl Chunk {
         Some(())
     }
 
+    /// The keys of the records that it would write.
+    pub fn keys(&self) -> HashSet<Vec<Text>> {
+        let rows = self.rows.iter().filter(|(_, exists)| *exists);
+        rows.filter_map(|(cells, _)| self.table.key_texts(cells))
+            .collect()
+    }
+
     pub fn keep_first_row(&mut self) {
         self.rows.retain(|(_, exists)| *exists);
         self.rows.truncate(1);

@@ -112,19 +112,22 @@ impl Reader {
         let (mut selected, mut checks) = (Vec::new(), Vec::new());
         for (index, column) in columns {
             let name = identifier(&column.name);
-            checks.push(format!(
-                "pg_typeof({name})::oid = {}::oid",
-                column.data_type.declared.0
-            ));
-            selected.push(if table.uses(index) {
-                name
-            } else {
-                "NULL".into()
-            });
+            // The user may have no right to read the other columns.
+            if !table.uses(index) {
+                selected.push("NULL".into());
+                continue;
+            }
+            let (type_oid, _) = column.data_type.declared;
+            checks.push(format!("pg_typeof({name})::oid = {type_oid}::oid"));
+            selected.push(name);
         }
+        let key_columns = join(
+            table.key_columns().map(|column| identifier(&column.name)),
+            ", ",
+        );
         let sql = format!(
             "SET LOCAL lock_timeout = '100ms';
-             SELECT {}::regclass = {}::oid AND {}, source.ctid IS NOT NULL, {}
+             SELECT {}::regclass = {}::oid AND {}, num_nulls({key_columns}) = 0, {}
              FROM (SELECT) always LEFT JOIN {} source ON {} AND ({})",
             literal(&listed.sql_name()),
             listed.oid,

@@ -8,9 +8,10 @@ use super::super::server::Server;
 use super::super::table::Table;
 use super::keys::{self, Candidate, End, Mark, Stretch};
 use super::layouts::Difference;
-use super::plan::Rows;
+use super::plan::{Plan, Rows};
 use super::tracked::{Duty, Phase, Presence, Recopy, Run};
 use super::{Stamp, look};
+use crate::postgres::markers::ROW_FOLLOWS;
 
 /// Its progress is in the table's offset, so dropping it loses nothing.
 #[derive(Default)]
@@ -86,11 +87,7 @@ impl Copier {
                 &tracked.fingerprint.key,
                 server.options.exact,
             ) {
-                *earlier = earlier
-                    .take()
-                    .into_iter()
-                    .chain([plan])
-                    .reduce(super::Plan::and);
+                *earlier = earlier.take().into_iter().chain([plan]).reduce(Plan::and);
             }
         }
         Ok(self.leave(events))
@@ -109,21 +106,32 @@ impl Copier {
         let tracked = events.migrations.table_mut(index);
         if tracked.fingerprint == earlier && tracked.presence == Presence::Present {
             tracked.interrupt();
-            let plan = tracked.pending.take().filter(|plan| !plan.is_optional());
-            if let Some(plan) = plan {
-                let problem = format!(
-                    "{} has to be copied again, because {}, but {error}",
-                    tracked.full_name(),
-                    plan.cause
-                );
-                match tracked.recopy().is_some_and(|recopy| recopy.has_keys()) {
-                    true => {
-                        return Err(Error::fatal(format!(
-                            "{problem}; klamm.exact=false continues without the copy"
-                        )));
+            let is_promised = tracked
+                .layouts()
+                .is_some_and(|layouts| layouts.header().is_some());
+            match tracked.pending.take().filter(|plan| !plan.is_optional()) {
+                // The condition may have the former names of columns.
+                Some(plan) if matches!(plan.rows, Rows::Matching(_)) => tracked.request(Plan {
+                    rows: Rows::All,
+                    ..plan
+                }),
+                Some(plan) => {
+                    let name = tracked.full_name();
+                    let problem = format!(
+                        "{name} has to be copied again, because {}, but {error}",
+                        plan.cause
+                    );
+                    if is_promised {
+                        let remedy = "klamm.exact=false continues without the copy";
+                        return Err(Error::fatal(format!("{problem}; {remedy}")));
                     }
-                    false => events.differ(problem)?,
+                    // Without a key, there is no copy that stays different.
+                    if tracked.fingerprint.key.is_some() {
+                        (tracked.pending, tracked.presence) = (Some(plan), Presence::Unreadable);
+                    }
+                    events.differ(problem)?;
                 }
+                None => {}
             }
         }
         Ok(self.leave(events))
@@ -299,7 +307,7 @@ impl Copier {
         }
         events.position.offset.time_us = events.now_ns / 1000;
         let current_form = chunk.table.stamp.map_or(0, |stamp| stamp.form);
-        let (mut retired, mut renewed) = (None::<Table>, Vec::new());
+        let (mut retired, mut renewed, found) = (None::<Table>, Vec::new(), chunk.keys());
         for Candidate { form, key, .. } in candidates {
             if form != current_form {
                 let table = match retired
@@ -309,10 +317,11 @@ impl Copier {
                     Some(table) => table,
                     None => retired_table(events, index, form)?,
                 };
-                events.delete(retired.insert(table), &key)?;
+                let header = found.contains(&key).then_some(ROW_FOLLOWS);
+                events.delete(retired.insert(table), &key, header)?;
                 renewed.push(key);
             } else if chunk.lookup.missing.remove(&key) {
-                events.delete(&mut chunk.table, &key)?;
+                events.delete(&mut chunk.table, &key, None)?;
             }
         }
         chunk.keep_rows_of(renewed);

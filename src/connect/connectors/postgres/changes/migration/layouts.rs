@@ -25,6 +25,8 @@ pub struct Layouts {
     #[serde(skip)]
     retired_tables: Vec<Table>,
     #[serde(skip)]
+    topic: String,
+    #[serde(skip)]
     header: Option<Header>,
 }
 
@@ -46,6 +48,7 @@ impl Layouts {
             retired: Vec::new(),
             renamed: Vec::new(),
             retired_tables: Vec::new(),
+            topic: String::new(),
             header: None,
         }
     }
@@ -56,6 +59,7 @@ impl Layouts {
             let table = Table::new(definition.clone(), options.clone(), schemas.clone())?;
             self.retired_tables.push(table);
         }
+        self.topic = options.topic(&self.current.schema, &self.current.name);
         self.write_header();
         Ok(())
     }
@@ -63,13 +67,22 @@ impl Layouts {
     fn write_header(&mut self) {
         let mark = LayoutMark {
             version: self.version,
-            table: format!("{}.{}", self.current.schema, self.current.name),
+            table: self.topic.clone(),
             renamed: self.renamed.clone(),
         };
-        self.header = Some(mark.header());
+        let current = &self.current;
+        let is_optional = |name: &String| {
+            current
+                .position(name)
+                .is_none_or(|index| current.columns[index].is_nullable)
+        };
+        let has_loose_key = current.has_full_identity
+            && current.identity.is_empty()
+            && current.key.iter().any(is_optional);
+        self.header = (!current.key.is_empty() && !has_loose_key).then(|| mark.header());
     }
 
-    /// For each record.
+    /// For each record. It promises that all rows follow a new version, so a table that can't be scanned has none.
     pub fn header(&self) -> Option<Header> {
         self.header.clone()
     }

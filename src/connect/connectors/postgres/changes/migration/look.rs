@@ -53,7 +53,7 @@ pub async fn look(server: &mut Server, events: &mut Events) -> Result<()> {
                 *presence = Presence::Reported;
                 report_absence(server, events, index).await?;
             }
-            Presence::Present | Presence::Reported => {}
+            Presence::Present | Presence::Unreadable | Presence::Reported => {}
         }
     }
     Ok(())
@@ -96,17 +96,22 @@ pub async fn look_at_relation(
     }
     let migrations = &mut events.migrations;
     let named = migrations.indices.get(&name).copied();
-    if named.is_some_and(|index| migrations.tables[index].fingerprint.oid == oid) {
+    let mut fingerprints = migrations.tables.iter().map(|tracked| &tracked.fingerprint);
+    let lacks_partition = |known: &Fingerprint| {
+        !known.files.contains_key(&known.oid) && !known.files.contains_key(&oid)
+    };
+    let parent = previous.and_then(|previous| {
+        fingerprints
+            .clone()
+            .position(|known| known.oid == previous && lacks_partition(known))
+    });
+    if parent.is_none()
+        && named.is_some_and(|index| migrations.tables[index].fingerprint.oid == oid)
+    {
         return Ok(());
     }
     // These changes go to the topic of another table, or don't go to their own.
-    let mut fingerprints = migrations.tables.iter().map(|tracked| &tracked.fingerprint);
-    let own = fingerprints.clone().position(|known| known.oid == oid);
-    let parent = fingerprints.position(|known| {
-        Some(known.oid) == previous
-            && !known.files.contains_key(&known.oid)
-            && !known.files.contains_key(&oid)
-    });
+    let own = fingerprints.position(|known| known.oid == oid);
     for index in named.into_iter().chain(own) {
         migrations.request_in_stream(index, Plan::full("it was renamed or replaced for a time"));
     }
@@ -179,7 +184,7 @@ async fn compare(server: &mut Server, events: &mut Events, tables: &[Listed]) ->
     let migrations = &mut events.migrations;
     for index in (0..migrations.tables.len()).filter(|index| !present.contains(index)) {
         let tracked = &mut migrations.tables[index];
-        if tracked.presence == Presence::Present {
+        if matches!(tracked.presence, Presence::Present | Presence::Unreadable) {
             tracked.presence = Presence::JustGone;
             migrations.table_mut(index).request(Plan::full(
                 "another table has its name, or its changes weren't read for a time",
@@ -251,12 +256,6 @@ fn narrow(
 
 /// Takes no locks, so that a migration that is under way doesn't hold up the other tables.
 async fn read(server: &mut Server, oids: &[u32]) -> Result<HashMap<u32, Seen>> {
-    let in_published_schema = match server.connection.version() >= SCHEMAS_VERSION_MIN {
-        true => {
-            "EXISTS (SELECT FROM pg_publication_namespace WHERE (pnpubid, pnnspid) = (p.oid, t.relnamespace))"
-        }
-        false => "false",
-    };
     let sql = format!(
         "SELECT json_build_object(
              'oid', t.oid::int8, 'last_column', relnatts,
@@ -283,7 +282,7 @@ async fn read(server: &mut Server, oids: &[u32]) -> Result<HashMap<u32, Seen>> {
                  AND NOT EXISTS (SELECT FROM pg_attribute
                      WHERE attrelid = t.oid AND (attisdropped OR atthasmissing))
                  AND EXISTS (SELECT FROM pg_publication p
-                     WHERE pubname = {} AND (puballtables OR {in_published_schema}))
+                     WHERE pubname = {} AND puballtables)
          FROM pg_class t, LATERAL (
              WITH RECURSIVE below (oid, attachment) AS (
                  SELECT t.oid, 0 UNION ALL
@@ -297,7 +296,12 @@ async fn read(server: &mut Server, oids: &[u32]) -> Result<HashMap<u32, Seen>> {
     );
     let seen = |row: &Row| {
         let fingerprint: Fingerprint = serde_json::from_str(row.text(0)).map_err(Error::fatal)?;
-        let is_pristine = row.flag(1);
+        // An enum's label may have been renamed since.
+        let is_pristine = row.flag(1)
+            && fingerprint
+                .columns
+                .iter()
+                .all(|column| column.labels.is_empty());
         Ok((
             fingerprint.oid,
             Seen {

@@ -32,7 +32,7 @@ pub use copier::Copier;
 use layouts::Difference;
 pub use look::{look, look_at_relation};
 use plan::Plan;
-use tracked::{Duty, Recopy, Tracked};
+use tracked::{Duty, Presence, Recopy, Tracked};
 
 /// The keys of the offsets' partitions. They sort after `server`, so that the position in the log stays the first offset.
 const PREFIX: &str = "topic_prefix";
@@ -242,16 +242,21 @@ impl Migrations {
 
     /// Whether the topic may lack rows of this table until a copy is complete.
     pub fn is_incomplete(&self, definition: &Definition) -> bool {
-        let index = self.index_of(definition);
-        self.is_copied(definition) && index.is_some_and(|index| self.tables[index].has_work())
+        self.copyable(definition).is_some_and(Tracked::has_work)
     }
 
     /// Whether a copy of all the table's rows has yet to begin, so that it will include the current change.
     pub fn awaits_copy(&self, definition: &Definition) -> bool {
         let pending = self
-            .index_of(definition)
-            .and_then(|index| self.tables[index].pending.as_ref());
-        self.is_copied(definition) && pending.is_some_and(Plan::is_full)
+            .copyable(definition)
+            .and_then(|tracked| tracked.pending.as_ref());
+        pending.is_some_and(Plan::is_full)
+    }
+
+    fn copyable(&self, definition: &Definition) -> Option<&Tracked> {
+        let tracked = &self.tables[self.index_of(definition)?];
+        let is_copied = matches!(tracked.duty, Duty::Copy(_));
+        (is_copied && tracked.presence != Presence::Unreadable).then_some(tracked)
     }
 
     /// Whether the table's records have had keys.

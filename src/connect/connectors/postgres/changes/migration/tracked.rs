@@ -37,6 +37,8 @@ pub enum Duty {
 pub enum Presence {
     #[default]
     Present,
+    /// It does, but the table can't be copied until the catalog changes.
+    Unreadable,
     /// A migration may be halfway.
     JustGone,
     Gone,
