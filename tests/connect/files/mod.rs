@@ -9,7 +9,7 @@ use std::process::Command;
 
 use klamm_harness::connect::{STRING_CONVERTER, append};
 use klamm_harness::node::free_address;
-use klamm_harness::{Connect, Node, binary};
+use klamm_harness::{Connect, Node, binary, eventually};
 use serde_json::{Value, json};
 
 /// The node's directory for connectors.
@@ -113,6 +113,33 @@ fn a_task_that_has_failed_at_a_line_continues_there_with_a_corrected_config() {
     config["encoding"] = "latin1".into();
     connect.start("in", &config);
     assert_eq!(connect.await_texts("lines", 2), ["one", "größe"]);
+}
+
+#[test]
+fn files_are_copied_again_after_a_lack_of_descriptors() {
+    let node = Node::start();
+    let (connect, files) = (Connect::of(&node), files_of(&node));
+    let (input, output) = (files.join("input"), files.join("copies/output"));
+    append(&input, "0\n");
+    let source = json!({"connector.class": "FileStreamSource", "file": input, "topic": "lines"});
+    let sink = json!({"connector.class": "FileStreamSink", "file": output, "topics": "lines"});
+    connect.start("source", &with_strings(source));
+    connect.start("sink", &with_strings(sink));
+    let await_line = |number: u64| {
+        eventually("the line is copied", || {
+            fs::read_to_string(&output).is_ok_and(|lines| lines.ends_with(&format!("{number}\n")))
+        })
+    };
+    await_line(0);
+    // With each number, another step is the first to fail.
+    for spare in 0..4 {
+        node.limit_open_files(spare);
+        append(&input, format!("{}\n", spare + 1));
+        // The tasks may or may not notice, and nothing can be asked of the node meanwhile.
+        std::thread::sleep(std::time::Duration::from_millis(500));
+        node.unlimit_open_files();
+        await_line(spare + 1);
+    }
 }
 
 #[test]

@@ -128,10 +128,12 @@ impl Place {
 
     /// Opens a regular file for reading and appending, and creates it and its directories if they are missing.
     pub fn append(&self) -> io::Result<File> {
-        if let Some(parent) = self.relative.parent() {
-            self.root.create_dir_all(parent)?;
+        let parent = self.relative.parent();
+        match parent.map(|parent| self.root.create_dir_all(parent)) {
+            // That is also the error for a directory that can't be examined, so opening has to tell the cause.
+            Some(Err(error)) if error.kind() != io::ErrorKind::AlreadyExists => Err(error),
+            _ => self.open_with(OpenOptions::new().read(true).append(true).create(true)),
         }
-        self.open_with(OpenOptions::new().read(true).append(true).create(true))
     }
 
     /// Opens a directory. Nothing that is opened through it can lie outside of it.
