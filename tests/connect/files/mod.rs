@@ -5,7 +5,7 @@ use std::fs;
 use std::io::Write;
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Stdio};
 
 use klamm_harness::connect::{STRING_CONVERTER, append};
 use klamm_harness::node::free_address;
@@ -116,30 +116,35 @@ fn a_task_that_has_failed_at_a_line_continues_there_with_a_corrected_config() {
 }
 
 #[test]
-fn files_are_copied_again_after_a_lack_of_descriptors() {
+fn the_file_sink_continues_after_a_lack_of_descriptors() {
     let node = Node::start();
-    let (connect, files) = (Connect::of(&node), files_of(&node));
-    let (input, output) = (files.join("input"), files.join("copies/output"));
-    append(&input, "0\n");
-    let source = json!({"connector.class": "FileStreamSource", "file": input, "topic": "lines"});
+    let (connect, output) = (Connect::of(&node), files_of(&node).join("copies/output"));
+    connect.create_topic("lines", 1);
     let sink = json!({"connector.class": "FileStreamSink", "file": output, "topics": "lines"});
-    connect.start("source", &with_strings(source));
     connect.start("sink", &with_strings(sink));
-    let await_line = |number: u64| {
-        eventually("the line is copied", || {
-            fs::read_to_string(&output).is_ok_and(|lines| lines.ends_with(&format!("{number}\n")))
-        })
-    };
-    await_line(0);
-    // With each number, another step is the first to fail.
+    // It keeps its connection, since the node will accept no other.
+    let mut producer = connect.klamm(&["produce", "lines"]);
+    let mut producer = producer.stdin(Stdio::piped()).spawn().unwrap();
+    let mut input = producer.stdin.take().unwrap();
+    input.write_all(b"0\n").unwrap();
+    let is_copied = |line: &str| fs::read_to_string(&output).is_ok_and(|text| text.ends_with(line));
+    let failures = || node.log().matches("task sink-0 failed").count();
+    eventually("the first line is copied", || is_copied("0\n"));
+    // With each number, another step is the first to fail. The rotation makes the sink open its file again.
     for spare in 0..4 {
+        let (line, failures_before) = (format!("{}\n", spare + 1), failures());
+        fs::remove_file(&output).unwrap();
         node.limit_open_files(spare);
-        append(&input, format!("{}\n", spare + 1));
-        // The tasks may or may not notice, and nothing can be asked of the node meanwhile.
-        std::thread::sleep(std::time::Duration::from_millis(500));
+        input.write_all(line.as_bytes()).unwrap();
+        eventually("the sink has tried", || {
+            is_copied(&line) || failures() > failures_before
+        });
         node.unlimit_open_files();
-        await_line(spare + 1);
+        eventually("the line is copied", || is_copied(&line));
     }
+    assert!(failures() > 0);
+    drop(input);
+    assert!(producer.wait().unwrap().success());
 }
 
 #[test]

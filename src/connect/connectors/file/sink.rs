@@ -68,7 +68,7 @@ impl Sink for FileSink {
         let failed = |error| write_error(&self.path, &error);
         // A file that is rotated during the write may be compressed without these lines, so its successor gets them too.
         for is_first_write in [true, false] {
-            if self.output.is_rotated() {
+            if self.output.is_rotated().map_err(failed)? {
                 self.output.close().map_err(failed)?;
                 self.output = Output::open(&self.path, &self.context)?;
             } else if !is_first_write {
@@ -121,12 +121,11 @@ impl Output {
         let prepare = || {
             let directory = parent.open_directory()?;
             let inode = file.metadata()?.ino().to_string();
-            let has_inode = |marker| {
-                directory
-                    .read(marker)
-                    .is_ok_and(|it| it == inode.as_bytes())
+            let has_inode = |marker| match directory.read(marker) {
+                Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
+                content => content.map(|content| content == inode.as_bytes()),
             };
-            let has_crashed = has_inode(&marker) || has_inode(&first);
+            let has_crashed = has_inode(&marker)? || has_inode(&first)?;
             locked(&file, || end_last_line(&file, has_crashed))?;
             directory.write(&marker, inode)?;
             directory.open(&marker)?.sync_all()?;
@@ -143,9 +142,12 @@ impl Output {
     }
 
     /// Whether the path no longer leads to the file.
-    fn is_rotated(&self) -> bool {
-        let inode = |file: &File| file.metadata().map(|it| (it.dev(), it.ino())).ok();
-        self.place.open().ok().and_then(|file| inode(&file)) != inode(&self.file)
+    fn is_rotated(&self) -> io::Result<bool> {
+        let inode = |file: &File| file.metadata().map(|found| (found.dev(), found.ino()));
+        match self.place.open() {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(true),
+            opened => Ok(inode(&opened?)? != inode(&self.file)?),
+        }
     }
 
     fn append(&mut self, lines: &[u8]) -> io::Result<()> {
