@@ -17,7 +17,7 @@ impl BinaryConverter {
     }
 
     pub fn encode(&self, value: &Value, out: &mut Vec<u8>) -> Result<bool> {
-        match (self.schema.kind(), value) {
+        match (self.schema.kind(), &*value.rounded()) {
             (_, Value::Null) => return Ok(false),
             (Type::Bytes, Value::Bytes(bytes)) => out.extend_from_slice(bytes),
             (Type::Boolean, Value::Boolean(value)) => out.push(u8::from(*value)),

@@ -121,7 +121,7 @@ fn millis(logical: Logical, stored: Scalar<'_>) -> Option<i64> {
 
 /// A time without an offset is in UTC.
 fn time_in(value: &Value) -> Option<i64> {
-    match value {
+    match &*value.rounded() {
         Value::Timestamp(ms) => Some(*ms),
         Value::Date(days) => Some(i64::from(*days) * DAY_MS),
         Value::Float64(ms) => ms.is_finite().then_some(*ms as i64),

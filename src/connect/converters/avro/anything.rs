@@ -43,6 +43,7 @@ const SLOTS: [Slot; 9] = {
 };
 
 pub fn write(value: &Value, out: &mut Vec<u8>) -> Converted<()> {
+    let value = &*value.rounded();
     for slot in SLOTS {
         let start = out.len();
         varint::append(out, 1);

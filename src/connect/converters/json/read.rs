@@ -13,7 +13,7 @@ use crate::fault::{Converted, Fault};
 use crate::json_schema;
 use crate::logical::{self, out_of_range};
 use crate::nulls::Nulls;
-use klamm_connect::{Decimal, Field, Losses, Schema, Struct, Text, Type, Value};
+use klamm_connect::{Decimal, Field, Losses, Schema, Struct, Text, Type, Value, java};
 use klamm_value::json::{Lexer, Number, Open};
 
 const BASE64: GeneralPurpose = GeneralPurpose::new(
@@ -31,6 +31,8 @@ pub struct Reader<'a> {
     pub losses: Losses<'a>,
     text: &'a Text,
     nulls: Nulls,
+    /// A buffer for the text of a float64.
+    digits: Vec<u8>,
     /// Whether some types are read as JsonSchemaConverter does.
     pub has_json_schema: bool,
 }
@@ -43,6 +45,7 @@ impl<'a> Reader<'a> {
             allowance: Allowance::for_bytes(text.len()),
             text,
             nulls,
+            digits: Vec::new(),
             has_json_schema: false,
         }
     }
@@ -81,13 +84,27 @@ impl<'a> Reader<'a> {
             b'{' => self.object(None)?,
             b'[' => self.array(None)?,
             b'"' => self.string()?.into(),
-            b'-' | b'0'..=b'9' => match self.lexer.number()? {
-                number if number.is_integer => integer(&number, &Type::Int64)?.into(),
-                number => float::<f64>(&number, &Type::Float64)?.into(),
-            },
+            b'-' | b'0'..=b'9' => self.schemaless_number()?,
             _ if self.lexer.skip_word("null") => Value::Null,
             _ => self.lexer.boolean()?.into(),
         })
+    }
+
+    /// An int64 or a float64 as in Java, unless that would be written with other digits.
+    fn schemaless_number(&mut self) -> Converted<Value> {
+        let number = self.lexer.number()?;
+        if let Some(Ok(whole)) = number.is_integer.then(|| number.text.parse::<i64>()) {
+            return Ok(whole.into());
+        }
+        let rounded = float::<f64>(&number, &Type::Float64)?;
+        self.digits.clear();
+        java::write_f64(rounded, &mut self.digits);
+        match self.digits == number.text.as_bytes() {
+            true => Ok(rounded.into()),
+            false => self
+                .allowance
+                .admit(exactly(&number, rounded, &self.digits)?),
+        }
     }
 
     pub fn value(&mut self, schema: &Schema) -> Converted<Value> {
@@ -327,6 +344,24 @@ fn number(number: &Number<'_>, schema: &Schema) -> Converted<Value> {
         kind @ Type::Float64 => float::<f64>(number, kind).map(Value::from),
         _ if logical::is_decimal(schema) => Ok(number.text.parse::<Decimal>()?.into()),
         _ => Err(Fault::expected(schema, "a number")),
+    }
+}
+
+/// A decimal, unless `rounded` only spells the exponent differently, or has the sign of a zero. `digits` is its text.
+fn exactly(number: &Number<'_>, rounded: f64, digits: &[u8]) -> Converted<Value> {
+    let decimal: Decimal = number.text.parse()?;
+    let is_same = || {
+        let written = String::from_utf8_lossy(digits).parse::<Decimal>();
+        written.is_ok_and(|written| {
+            let scale = written.scale().max(decimal.scale());
+            // A float64 has far fewer digits, and these would take long to compare.
+            scale < 400 && written.with_scale(scale) == decimal.with_scale(scale)
+        })
+    };
+    let is_negative_zero = rounded.is_sign_negative() && decimal.unscaled().bits() == 0;
+    match is_negative_zero || number.text.contains(['e', 'E']) && is_same() {
+        true => Ok(rounded.into()),
+        false => Ok(decimal.into()),
     }
 }
 

@@ -297,3 +297,16 @@ async fn schemas_with_nested_defaults_can_be_compared() {
     let second = decode(&mut converter("Json"), &envelope).await.unwrap();
     assert!(first.schema == second.schema);
 }
+
+#[tokio::test]
+async fn numbers_without_a_schema_keep_their_digits() {
+    let mut json = converter("Json;schemas.enable=false");
+    let kept = "[169299987.35345112,12.50,100000000.5,0.1,-0.0,7,92233720368547758070,1.00000000000000000001E-30]";
+    for (read, written) in [(kept, kept), ("[1e3,1.5e-9]", "[1000.0,1.5E-9]")] {
+        let data = decode(&mut json, read).await.unwrap();
+        assert_eq!(encode(&mut json, &data).await.unwrap().unwrap(), written);
+    }
+    let price = decode(&mut json, "12.50").await.unwrap();
+    let double = encode(&mut converter("Double"), &price).await.unwrap();
+    assert_eq!(double.unwrap(), 12.5f64.to_be_bytes()[..]);
+}

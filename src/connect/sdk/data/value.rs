@@ -1,5 +1,7 @@
 //! [`Value`] and [`Struct`].
 
+use std::borrow::Cow;
+
 use bytes::Bytes;
 
 use super::{Decimal, Field, Schema, Text};
@@ -54,6 +56,19 @@ impl Value {
             Value::Int32(number) => Some(number.into()),
             Value::Int64(number) => Some(number),
             _ => None,
+        }
+    }
+
+    /// What Java has in place of this value without a schema: a float64 for a decimal that isn't an integer.
+    pub fn rounded(&self) -> Cow<'_, Value> {
+        match self {
+            Value::Decimal(number) if number.scale() != 0 => {
+                let text = format!("{}e{}", number.unscaled(), -number.scale());
+                text.parse().map_or(Cow::Borrowed(self), |number| {
+                    Cow::Owned(Value::Float64(number))
+                })
+            }
+            _ => Cow::Borrowed(self),
         }
     }
 

@@ -161,6 +161,7 @@ fn cast_default(schema: &Schema, target: &Type) -> Result<Value> {
 }
 
 fn cast_schemaless(value: Value, target: &Type) -> Result<Value> {
+    let value = value.rounded().into_owned();
     match value {
         Value::Decimal(_) | Value::Date(_) | Value::Time(_) | Value::Timestamp(_) => {
             Err(Error::data(format!(

@@ -101,11 +101,7 @@ impl Flattener<'_> {
                         .report_in(&name, "Flatten leaves out an empty map");
                 }
                 Value::Map(nested) => self.add_entries(&name, nested, flat)?,
-                Value::Struct(_)
-                | Value::Decimal(_)
-                | Value::Date(_)
-                | Value::Time(_)
-                | Value::Timestamp(_) => {
+                Value::Struct(_) | Value::Date(_) | Value::Time(_) | Value::Timestamp(_) => {
                     return Err(Error::data(format!(
                         "field {name}: can't flatten {} without a schema",
                         value.description()

@@ -49,7 +49,7 @@ impl PartTransform for MaskField {
         if data.schema.is_none() {
             let mut object = Object::open(data.value)?;
             for name in &self.fields {
-                object.convert(name, |value| self.mask(&value))?;
+                object.convert(name, |value| self.mask(&value.rounded()))?;
             }
             return Ok(object.close());
         }

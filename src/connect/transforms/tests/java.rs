@@ -79,6 +79,14 @@ fn java_gives_the_stored_answers_and_agrees_on_more_cases() {
     assert_same_answers(&answered);
 }
 
+/// Java's `Cast` and `Flatten` refuse a decimal without a schema. Ours take it, since JSON's numbers may be read as decimals.
+fn takes_a_bare_decimal(stages: &[Json], input: &Json) -> bool {
+    let takes =
+        |stage: &Json| ["Cast", "Flatten"].contains(&&*family(stage["type"].as_str().unwrap()));
+    let has_one = |data: &Json| data[0].is_null() && data[1].to_string().contains(r#"{"decimal":"#);
+    stages.iter().any(takes) && (has_one(&input["key"]) || has_one(&input["value"]))
+}
+
 fn assert_same_answers(cases: &str) {
     let (mut differences, mut changing) = (Vec::new(), BTreeSet::new());
     for case in cases
@@ -107,7 +115,7 @@ fn assert_same_answers(cases: &str) {
                 Err(_) => json!("failed"),
             };
             let java = expected(input, &answers[number]);
-            if ours != java {
+            if ours != java && !(java == "failed" && takes_a_bare_decimal(stages, input)) {
                 let cause = result
                     .err()
                     .map(|it| it.error.to_string())

@@ -307,3 +307,24 @@ async fn text_keeps_its_meaning_or_gets_a_warning_or_is_rejected() {
         .await
         .assert_rejected(&[(0, "numeric"), (1, "time zone")]);
 }
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_decimal_without_a_fraction_fits_an_integer_column() {
+    let server = PostgreSql::start();
+    server.sql("CREATE TABLE stock (id integer PRIMARY KEY, count integer)");
+    let record = |id: i32, count: &str| {
+        let count = count.parse::<Decimal>().unwrap();
+        to(
+            "stock",
+            id,
+            row([
+                ("id", Schema::of(Type::Int32), id.into()),
+                ("count", Schema::decimal(2), count.into()),
+            ]),
+        )
+    };
+    let reports = write(&server, "", [record(0, "12.00"), record(1, "12.50")]).await;
+    reports.assert_rejected(&[(1, "integer")]);
+    assert_eq!(rows(&server, "stock"), "0|12");
+}
