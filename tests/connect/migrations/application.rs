@@ -38,7 +38,8 @@ const HARMLESS: [&str; 20] = [
 ];
 
 /// `{insert}` adds rows to `{t}`, `{insert into staging}` to a table like it, and `{some}` is a condition for some rows.
-const WITHOUT_EVENTS: [&str; 11] = [
+const WITHOUT_EVENTS: [&str; 12] = [
+    "ALTER TABLE {t} ADD brief integer; UPDATE {t} SET brief = 1 WHERE {some}; ALTER TABLE {t} DROP brief",
     "TRUNCATE {t}",
     "TRUNCATE {t}; {insert}",
     "{staging}; INSERT INTO staging SELECT * FROM {t} WHERE {some}; {insert into staging}; \

@@ -229,3 +229,51 @@ fn two_sources_share_a_copy_which_no_repair_empties() {
     pipeline.verify(&["--repair"]).assert_refused(&["differs"]);
     assert_eq!(count(), "5");
 }
+
+#[test]
+#[ignore = "needs PostgreSQL, MinIO and klamm-sql"]
+fn verify_passes_an_emptied_table_but_no_renamed_table() {
+    let mut servers = Servers::start();
+    let pipeline = start(&mut servers, Converter::Default, "");
+    let database = &pipeline.servers.database;
+    database.sql("TRUNCATE orders; ALTER TABLE orders ALTER day TYPE int USING 0");
+    let count = || database.sql("\\connect reports\nSELECT count(*) FROM shop1_public_orders");
+    eventually("the copy is empty", || count() == "0");
+    assert_mentions(&pipeline.verify(&[]).stdout(), &["public.orders equals"]);
+
+    database.sql("ALTER TABLE orders RENAME TO purchases");
+    pipeline
+        .verify(&[])
+        .assert_refused(&["shop1.public.orders isn't compared"]);
+}
+
+#[test]
+#[ignore = "needs PostgreSQL, MinIO and klamm-sql"]
+fn a_dropped_copy_fails_its_sink_until_the_offsets_are_reset() {
+    let mut servers = Servers::start();
+    let mut pipeline = start(&mut servers, Converter::Default, "");
+    let (connect, sink) = (&pipeline.connect, pipeline.name("postgres"));
+    pipeline.servers.database.sql(
+        "\\connect reports
+         DROP TABLE shop1_public_orders;
+         \\connect postgres
+         UPDATE orders SET amount = 0 WHERE k1 = 1",
+    );
+    eventually("the sink fails", || {
+        connect
+            .status(&sink)
+            .to_string()
+            .contains("has been dropped")
+    });
+    pipeline.verify(&["--repair"]).assert_refused(&[]);
+
+    connect.act(&sink, "stop");
+    eventually("the offsets are reset", || {
+        let output = connect
+            .klamm(&["connect", "offsets", &sink, "--reset"])
+            .output();
+        output.unwrap().status.success()
+    });
+    connect.act(&sink, "resume");
+    pipeline.await_equal_copies();
+}

@@ -3,7 +3,7 @@
 //! It runs here, since only the nodes know the passwords. The client drives it in short steps, and keeps its state. It shows
 //! rows of both databases, so the caller needs the right to change both connectors.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -48,6 +48,16 @@ struct Pair {
     obstacle: Option<String>,
 }
 
+/// What a connector has to do with copies.
+#[derive(Serialize)]
+struct Copies {
+    copies: Vec<Pair>,
+    /// The topics that a sink copies, but for which no source reads a table.
+    orphans: BTreeSet<String>,
+    /// Why other connectors' tables aren't known.
+    obstacles: Vec<String>,
+}
+
 #[derive(Deserialize)]
 struct Request {
     source: String,
@@ -87,12 +97,10 @@ struct End {
 impl Call<'_> {
     /// The pairs in which a connector is the source or the sink.
     pub(super) async fn list_copies(&self, name: &str) -> Answer {
-        let (pairs, obstacles) = self.all_pairs(name).await?;
-        ok(json!({ "copies": pairs, "obstacles": obstacles }))
+        ok(json!(self.copies(name).await?))
     }
 
-    /// Also returns why other connectors' tables aren't known.
-    async fn all_pairs(&self, name: &str) -> Result<(Vec<Pair>, Vec<String>), HttpError> {
+    async fn copies(&self, name: &str) -> Result<Copies, HttpError> {
         let connector = self.manage(name, no_connector).await?;
         let own = self.end(&connector).await?;
         let is_source = verify::is_source(own.config.connector);
@@ -103,6 +111,7 @@ impl Call<'_> {
         }
         let (state, mut pairs, mut obstacles) =
             (self.worker.store.current().await?, Vec::new(), Vec::new());
+        let mut orphans = self.topics_of(&own, "");
         let kind = if is_source { Kind::Sink } else { Kind::Source };
         for (other_name, other) in state
             .connectors
@@ -115,6 +124,9 @@ impl Call<'_> {
             let found = async {
                 let other = self.end(other).await?;
                 if is_source {
+                    orphans.extend(
+                        self.topics_of(&other, &verify::topic_prefix(&own.config.settings)),
+                    );
                     self.pairs(&own, &other).await
                 } else {
                     self.pairs(&other, &own).await
@@ -126,7 +138,28 @@ impl Call<'_> {
             }
         }
         note_shared_copies(&mut pairs);
-        Ok((pairs, obstacles))
+        for pair in &pairs {
+            orphans.remove(&pair.topic);
+        }
+        Ok(Copies {
+            copies: pairs,
+            orphans,
+            obstacles,
+        })
+    }
+
+    /// The topics with this prefix that the connector reads, if it is a sink for PostgreSQL.
+    fn topics_of(&self, end: &End, prefix: &str) -> BTreeSet<String> {
+        let (Role::Sink(sink), true) = (&end.config.role, verify::is_sink(end.config.connector))
+        else {
+            return BTreeSet::new();
+        };
+        let image = self.worker.host.image();
+        let names = image.topics().map(|topic| topic.name.as_str());
+        names
+            .filter(|name| name.starts_with(prefix) && sink.topics.include(name))
+            .map(Into::into)
+            .collect()
     }
 
     /// The rows of another topic would look like leftovers, and a repair would delete them.
@@ -172,7 +205,7 @@ impl Call<'_> {
             .await?;
         let pairs = match request.step {
             // Another source may write to the same topic.
-            Step::Repair(_) => self.all_pairs(name).await?.0,
+            Step::Repair(_) => self.copies(name).await?.copies,
             _ => self.pairs(&source, &sink).await?,
         };
         let pair = pairs

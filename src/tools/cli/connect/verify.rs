@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::Named;
 use crate::error::CliError;
 use crate::output::{Output, Table, Text, counted, inform, thousands, warn};
-use check::{Check, Difference, Mode, Pair};
+use check::{Checks, Difference, Mode, Pair};
 
 /// Compare PostgreSQL tables with their copies, while both are in use. Exits with 1 if rows differ
 ///
@@ -35,6 +35,8 @@ pub struct Args {
 #[derive(Deserialize)]
 struct Pairs {
     copies: Vec<Pair>,
+    /// The topics that a sink copies, but for which no source reads a table.
+    orphans: Vec<String>,
     /// Why other connectors' tables aren't known.
     obstacles: Vec<String>,
 }
@@ -60,6 +62,7 @@ pub async fn run(args: &Args) -> Result<(), CliError> {
     let (client, name) = (args.connector.target.client()?, &args.connector.name);
     let Pairs {
         mut copies,
+        mut orphans,
         obstacles,
     } = client.get(&["connectors", name, "copies"], "").await?;
     obstacles.iter().for_each(|obstacle| warn(obstacle));
@@ -73,36 +76,41 @@ pub async fn run(args: &Args) -> Result<(), CliError> {
     copies.retain(|pair| {
         args.tables.is_empty() || args.tables.iter().any(|table| pair.has_name(table))
     });
-    if copies.is_empty() {
+    orphans.retain(|_| args.tables.is_empty());
+    for topic in &orphans {
+        warn(&format!(
+            "the copy of topic {topic} isn't compared: no source that you may change reads its table, \
+             which may have been renamed or dropped; --table chooses the other tables"
+        ));
+    }
+    if copies.is_empty() && orphans.is_empty() {
         return Err(CliError::failed(format!(
             "there is nothing to compare: connector {name} must share a topic with a PostgreSQL source or sink that you may change"
         )));
     }
-    let check = |pair| Check::new(&client, pair, &args.ignored_columns);
-    let mut reports = Vec::new();
-    for pair in &copies {
-        reports.push(
-            check(pair)
-                .run(if args.repair {
-                    Mode::Repair
-                } else {
-                    Mode::Compare
-                })
-                .await,
-        );
-    }
+    let checks = Checks::new(&client, &args.ignored_columns);
+    let mode = if args.repair {
+        Mode::Repair
+    } else {
+        Mode::Compare
+    };
+    let mut reports = checks.run(copies.iter(), mode).await;
     print(args, &reports)?;
     if !args.repair && reports.iter().any(|report| report.differing > 0) && wants_repair()? {
-        for (pair, report) in copies
+        let differing = copies
             .iter()
             .zip(&mut reports)
-            .filter(|(_, report)| report.differing > 0)
+            .filter(|(_, report)| report.differing > 0);
+        let (pairs, outdated): (Vec<_>, Vec<_>) = differing.unzip();
+        for (report, new) in outdated
+            .into_iter()
+            .zip(checks.run(pairs, Mode::Repair).await)
         {
-            *report = check(pair).run(Mode::Repair).await;
+            *report = new;
         }
         print(args, &reports)?;
     }
-    let has_errors = reports.iter().any(|report| report.error.is_some());
+    let has_errors = !orphans.is_empty() || reports.iter().any(|report| report.error.is_some());
     match reports.iter().any(|report| report.differing > 0) {
         true if args.repair || has_errors => Err(CliError::failed("a copy differs from its table")),
         true => Err(CliError::failed(

@@ -1,7 +1,5 @@
 //! [`Stream`]: reads the changes from the slot, and confirms those that are committed.
 
-use std::collections::HashMap;
-
 use futures_util::FutureExt;
 use klamm_connect::{Error, Result};
 use tokio::time::{Instant, Interval, sleep_until};
@@ -14,18 +12,17 @@ use super::options::FOREVER;
 use super::pgoutput::{self, Change, Message};
 use super::revision::Revision;
 use super::server::{Server, ticks};
-use super::streamed::Streamed;
+use super::streamed::Tables;
 use super::topics::Topics;
 use super::witness::Witness;
 use super::{BATCH_BYTES, gap, now_ns, publication, slot};
-use crate::postgres::connection::{Connection, SqlError};
+use crate::postgres::connection::Connection;
 
 pub struct Stream {
     session: Connection,
     /// Where it ends, if it only leads up to a snapshot.
     until: Option<Lsn>,
-    /// By OID. `None` for a table that isn't captured.
-    tables: HashMap<u32, Option<Streamed>>,
+    tables: Tables,
     topics: Topics,
     incremental: Incremental,
     copier: Copier,
@@ -50,7 +47,7 @@ impl Stream {
         Ok(Stream {
             session: session?,
             until,
-            tables: HashMap::new(),
+            tables: Tables::default(),
             topics: Topics::default(),
             incremental: Incremental::resume(&from.backlog),
             copier: Copier::default(),
@@ -214,8 +211,7 @@ impl Stream {
                     follow_publication(server, offset).await?;
                 }
                 migration::look_at_relation(server, events, &relation, previous).await?;
-                self.tables
-                    .insert(oid, Streamed::describe(server, events, relation).await?);
+                self.tables.announce(relation);
             }
             Message::Change { table, change } => {
                 if events.position.change(lsn, change.kind()) {
@@ -227,7 +223,7 @@ impl Stream {
                     for chunk in touch(&mut self.incremental, &mut self.copier, events, oid) {
                         chunk.is_stale = true;
                     }
-                    if let Some(streamed) = described(&mut self.tables, oid)? {
+                    if let Some(streamed) = self.tables.get(server, events, oid).await? {
                         streamed.truncate(events, lsn)?;
                     }
                 }
@@ -250,7 +246,7 @@ impl Stream {
         oid: u32,
         change: Change,
     ) -> Result<()> {
-        let Some(streamed) = described(&mut self.tables, oid)? else {
+        let Some(streamed) = self.tables.get(server, events, oid).await? else {
             return Ok(());
         };
         for chunk in touch(&mut self.incremental, &mut self.copier, events, oid) {
@@ -282,14 +278,6 @@ fn touch<'a>(
         .map(|window| window.touch(events, table))
         .into_iter()
         .flatten()
-}
-
-fn described(
-    tables: &mut HashMap<u32, Option<Streamed>>,
-    oid: u32,
-) -> Result<Option<&mut Streamed>, SqlError> {
-    let known = tables.get_mut(&oid).map(Option::as_mut);
-    known.ok_or_else(|| SqlError::malformed("a change of a table that it hasn't described"))
 }
 
 /// Fails if the publication has been changed so that it may withhold changes. Otherwise the offset gets its current revision.

@@ -1,21 +1,65 @@
 //! [`Streamed`]: a table in the stream, and which of its changes concern the rows that are in its topic.
 
+use std::collections::HashMap;
+
 use klamm_connect::Result;
 
 use super::catalog;
 use super::events::Events;
+use super::migration;
 use super::offset::{Cursor, Lsn};
 use super::order::{self, Order};
 use super::pgoutput::{Cell, Change, Identity, Relation};
 use super::reread::Rereader;
 use super::row_key::{self, Doubt};
 use super::server::Server;
-use super::table::Table;
-use crate::postgres::connection::Connection;
+use super::table::{Definition, Table};
+use crate::postgres::connection::{Connection, SqlError};
+
+/// The tables that the stream has described, by OID.
+#[derive(Default)]
+pub struct Tables(HashMap<u32, Entry>);
+
+enum Entry {
+    /// It hasn't had a change since. A partition never has any if they come under the name of its table.
+    Announced(Relation),
+    Captured(Box<Streamed>),
+    Ignored,
+}
+
+impl Tables {
+    pub fn announce(&mut self, relation: Relation) {
+        self.0.insert(relation.oid, Entry::Announced(relation));
+    }
+
+    /// The table of a change. `None` if it isn't captured.
+    pub async fn get(
+        &mut self,
+        server: &mut Server,
+        events: &mut Events,
+        oid: u32,
+    ) -> Result<Option<&mut Streamed>> {
+        let entry = self.0.get_mut(&oid);
+        let entry = entry
+            .ok_or_else(|| SqlError::malformed("a change of a table that it hasn't described"))?;
+        if let Entry::Announced(relation) = entry {
+            let streamed = Streamed::describe(server, events, relation.clone()).await?;
+            *entry = streamed
+                .map(Box::new)
+                .map_or(Entry::Ignored, Entry::Captured);
+        }
+        Ok(match entry {
+            Entry::Captured(streamed) => Some(streamed),
+            Entry::Announced(_) | Entry::Ignored => None,
+        })
+    }
+}
 
 pub struct Streamed {
     relation: Relation,
     pub table: Table,
+    /// Unlike the table's own definition, it also has the labels of enums in the key.
+    logged: Definition,
     coverage: Coverage,
     doubt: Option<Doubt>,
     /// Stands for the key with which it was described, unless that was in doubt.
@@ -36,7 +80,7 @@ enum Coverage {
 
 impl Streamed {
     /// `None` if the table isn't captured.
-    pub async fn describe(
+    async fn describe(
         server: &mut Server,
         events: &mut Events,
         relation: Relation,
@@ -60,7 +104,7 @@ impl Streamed {
             catalog::describe_relation(&mut server.connection, &relation, current.clone()).await?;
         let doubt = row_key::restore(server, events, &relation, &current, &mut logged).await?;
         events.check_generated_columns(&current)?;
-        let table = events.table(logged)?;
+        let table = events.table(logged.clone())?;
         let is_logged = |name: &str| {
             relation
                 .columns
@@ -75,6 +119,7 @@ impl Streamed {
             rereader: Rereader::new(events),
             relation,
             table,
+            logged,
             coverage,
             doubt,
             settled_key: settled_key(events, oid).map(Into::into),
@@ -95,18 +140,8 @@ impl Streamed {
                 *self = settled;
             }
         }
-        // The server doesn't describe a table again when one of its enums gets another label.
-        if change
-            .rows()
-            .1
-            .is_some_and(|new| self.table.lacks_label(new))
-        {
-            let (connection, relation) = (&mut server.connection, &self.relation);
-            let current =
-                catalog::describe(connection, relation.oid, &relation.schema, &relation.name)
-                    .await?;
-            let current = catalog::describe_relation(connection, relation, current).await?;
-            self.table.update_labels(&current)?;
+        if let Some(new) = change.rows().1.filter(|new| self.logged.lacks_label(new)) {
+            self.learn_labels(server, events, new).await?;
         }
         let change = match (&self.coverage, &mut events.position.offset.cursor) {
             (Coverage::None, _) => None,
@@ -120,6 +155,30 @@ impl Streamed {
             Some(change) => self.write(server, events, lsn, change).await,
             None => Ok(()),
         }
+    }
+
+    /// The server doesn't describe a table again when one of its enums gets another label.
+    async fn learn_labels(
+        &mut self,
+        server: &mut Server,
+        events: &mut Events,
+        row: &[Cell],
+    ) -> Result<()> {
+        // Only a label that a fingerprint has is missed once it is renamed.
+        migration::look_at_all(server, events).await?;
+        let (connection, relation) = (&mut server.connection, &self.relation);
+        let current =
+            catalog::describe(connection, relation.oid, &relation.schema, &relation.name).await?;
+        let current = catalog::describe_relation(connection, relation, current).await?;
+        if current.lacks_label(row) {
+            events
+                .migrations
+                .miss(&current, "a label of one of its enums was renamed");
+        }
+        self.table.update_labels(&current)?;
+        self.logged.update_labels(&current);
+        self.logged.admit(row);
+        Ok(())
     }
 
     async fn write(

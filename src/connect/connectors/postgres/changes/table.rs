@@ -73,6 +73,42 @@ impl Definition {
         }
         Ok(key)
     }
+
+    /// Whether the row has a value of an enum that the definition doesn't list.
+    pub fn lacks_label(&self, cells: &[Cell]) -> bool {
+        self.columns
+            .iter()
+            .zip(cells)
+            .any(|(column, cell)| match cell {
+                Cell::Text(text) => !column.data_type.unknown_labels(text).is_empty(),
+                _ => false,
+            })
+    }
+
+    /// Takes the enums' labels from a newer definition, and keeps the labels that have been renamed since.
+    pub fn update_labels(&mut self, current: &Definition) {
+        for (column, current) in self.columns.iter_mut().zip(&current.columns) {
+            if let (Some(labels), Some(current)) =
+                (&mut column.data_type.labels, &current.data_type.labels)
+            {
+                labels.retain(|label| !current.contains(label));
+                labels.splice(0..0, current.iter().cloned());
+            }
+        }
+    }
+
+    /// Widens the columns so that they admit this row, and tells whether that was needed.
+    pub fn admit(&mut self, cells: &[Cell]) -> bool {
+        let mut has_changed = false;
+        for (column, cell) in self.columns.iter_mut().zip(cells) {
+            has_changed |= match cell {
+                Cell::Null => !std::mem::replace(&mut column.is_nullable, true),
+                Cell::Text(text) => column.data_type.admit(text),
+                _ => false,
+            };
+        }
+        has_changed
+    }
 }
 
 impl Column {
@@ -252,44 +288,15 @@ impl Table {
             })
     }
 
-    /// Whether the row has a value of an enum that the schema doesn't list.
-    pub fn lacks_label(&self, cells: &[Cell]) -> bool {
-        self.definition
-            .columns
-            .iter()
-            .zip(cells)
-            .any(|(column, cell)| match cell {
-                Cell::Text(text) => !column.data_type.unknown_labels(text).is_empty(),
-                _ => false,
-            })
-    }
-
-    /// Takes the enums' labels from a newer definition, and keeps those that have been renamed since.
+    /// Takes the enums' labels from a newer definition.
     pub fn update_labels(&mut self, current: &Definition) -> Result<()> {
-        for (column, current) in self.definition.columns.iter_mut().zip(&current.columns) {
-            if let (Some(labels), Some(current)) =
-                (&mut column.data_type.labels, &current.data_type.labels)
-            {
-                labels.retain(|it| !current.contains(it));
-                labels.splice(0..0, current.iter().cloned());
-            }
-        }
+        self.definition.update_labels(current);
         self.rebuild()
     }
 
     /// Widens the schemas so that they admit this row. The catalog may have constraints that are newer than it.
     pub fn admit(&mut self, cells: &[Cell]) -> Result<()> {
-        let mut has_changed = false;
-        for (column, cell) in self.definition.columns.iter_mut().zip(cells) {
-            has_changed |= match cell {
-                Cell::Null if !column.is_nullable => {
-                    !std::mem::replace(&mut column.is_nullable, true)
-                }
-                Cell::Text(text) => column.data_type.admit(text),
-                _ => false,
-            };
-        }
-        if has_changed {
+        if self.definition.admit(cells) {
             self.rebuild()?;
         }
         Ok(())
@@ -312,6 +319,7 @@ impl Table {
     pub fn values(&mut self, cells: &[Cell], warnings: &mut Vec<String>) -> Result<Vec<Value>> {
         let mut values = Vec::with_capacity(self.value.columns.len());
         for field in 0..self.value.columns.len() {
+            self.report_loss(field, cells, warnings)?;
             let ((index, codec), schema) = (
                 &self.value.columns[field],
                 &self.value.schema.fields()[field].schema,
@@ -342,6 +350,34 @@ impl Table {
         Ok(values)
     }
 
+    /// Reports the first value of a field that loses a detail in it.
+    fn report_loss(
+        &mut self,
+        field: usize,
+        cells: &[Cell],
+        warnings: &mut Vec<String>,
+    ) -> Result<()> {
+        let (index, codec) = &mut self.value.columns[field];
+        let Some(Cell::Text(text)) = cells.get(*index) else {
+            return Ok(());
+        };
+        let Some(position) = codec.losses.iter().position(|loss| loss.affects(text)) else {
+            return Ok(());
+        };
+        let (column, loss) = (
+            &self.definition.columns[*index].name,
+            codec.losses[position],
+        );
+        let problem = format!("the field of {}.{column} {loss}", self.full_name);
+        match self.options.on_bad_value {
+            OnFailure::Fail if self.options.is_exact() => return Err(Error::fatal(problem)),
+            OnFailure::Skip => {}
+            _ => warnings.push(problem),
+        }
+        codec.losses.remove(position);
+        Ok(())
+    }
+
     fn without_placeholder(&self, index: usize) -> Error {
         Error::fatal(format!(
             "the log lacks an unchanged large value of {}.{}, whose type has no placeholder: give the table REPLICA IDENTITY FULL, \
@@ -358,7 +394,11 @@ impl Table {
         );
         self.failures += 1;
         match self.options.on_bad_value {
-            OnFailure::Fail => return Err(Error::fatal(problem)),
+            OnFailure::Fail => {
+                return Err(Error::fatal(format!(
+                    "{problem}: name it in column.exclude.list, or let event.converting.failure.handling.mode=warn write null"
+                )));
+            }
             OnFailure::Warn if self.failures == 10u64.pow(self.failures.ilog10()) => {
                 warnings.push(format!(
                     "{problem}; it is replaced by null ({} so far in this table)",

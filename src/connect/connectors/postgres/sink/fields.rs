@@ -5,7 +5,7 @@ use std::collections::HashSet;
 
 use klamm_connect::{ConfigError, Error, Record, Result, Schema, Settings, Type, Value};
 
-use super::names::{Name, Naming};
+use super::names::{KEEP_CASE, Name, Naming};
 use super::types::{Meaning, Unit};
 
 const ORIGIN_COLUMNS: [&str; 3] = ["__connect_topic", "__connect_partition", "__connect_offset"];
@@ -134,7 +134,9 @@ impl Selection {
         let fields = parts.map(|(index, (name, schema, place))| {
             let column = naming.name(name)?;
             if !seen.insert(column.clone()) {
-                return Err(Error::data(format!("two fields have the column {column}")));
+                return Err(Error::data(format!(
+                    "two fields have the column {column}; if only their case differs, {KEEP_CASE}"
+                )));
             }
             Ok(Field {
                 column,

@@ -8,7 +8,7 @@ use klamm_model::join;
 use serde::{Deserialize, Serialize};
 
 use super::fields::Field;
-use super::names::{Name, Naming, TableName};
+use super::names::{KEEP_CASE, Name, Naming, TableName};
 use super::table::Table;
 use super::widening::{are_comparable, widens};
 use crate::postgres::connection::{Connection, identifier, literal};
@@ -55,8 +55,9 @@ impl Layouts {
         connection: &mut Connection,
         copy: &TableName,
         mark: &LayoutMark,
+        naming: &Naming,
     ) -> Result<Option<Stored>> {
-        let copy = literal(&copy.to_string());
+        let (name, copy) = (copy, literal(&copy.to_string()));
         let sql = format!(
             "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL lock_timeout = '10s';
              SELECT pg_advisory_xact_lock({LOCK}, hashtext({copy}));
@@ -65,6 +66,14 @@ impl Layouts {
         );
         let rows = connection.query(&sql).await?;
         // The first row is that of the lock.
+        let mut originals = rows.iter().skip(1).map(|row| row.text(2));
+        if let Some(other) = originals.find(|other| naming.confuses(other, &mark.table)) {
+            return Err(Error::fatal(format!(
+                "{other} and {} would overwrite each other's rows in {name}: \
+                 drop that table, reset the connector's offsets, and {KEEP_CASE}",
+                mark.table
+            )));
+        }
         let stored = rows
             .iter()
             .skip(1)
@@ -77,6 +86,21 @@ impl Layouts {
                 })
             });
         stored.transpose()
+    }
+
+    /// Removes the layouts of the source table's copies that no longer exist, and returns their highest version.
+    pub async fn forget_dropped(
+        &self,
+        connection: &mut Connection,
+        mark: &LayoutMark,
+    ) -> Result<Option<u64>> {
+        let sql = format!(
+            "DELETE FROM {} WHERE original = $1 AND NOT EXISTS (SELECT FROM pg_catalog.pg_class WHERE oid = copy)
+             RETURNING version",
+            self.table
+        );
+        let rows = connection.query_with(&sql, &[Some(&*mark.table)]).await?;
+        Ok(rows.iter().filter_map(|row| row.parse(0).ok()).max())
     }
 
     pub async fn store(
@@ -149,6 +173,12 @@ impl Layout {
             field.column = Name::new(name.clone())?;
         }
         Ok(true)
+    }
+
+    /// A column that the table lacks.
+    pub fn missing_in(&self, table: &Table) -> Option<&str> {
+        let mut names = self.columns().map(|(name, _)| name.as_str());
+        names.find(|name| !table.columns.contains_key(*name))
     }
 
     fn has_key_like(&self, other: &Layout) -> bool {

@@ -104,7 +104,7 @@ impl PostgresSink {
             Following::Yes(layouts) => Some(layouts),
             _ => None,
         };
-        let mut planner = Planner::new(&self.options, self.offsets.table_id(), layouts);
+        let mut planner = Planner::new(&self.options, &self.offsets, layouts);
         let (mut positions, mut count) = (Positions::new(), 0);
         while let Some(record) = records.get(count).filter(|_| !planner.is_full()) {
             match planner.add(record, &mut self.connection).await {

@@ -9,6 +9,9 @@ use crate::postgres::connection::identifier;
 /// PostgreSQL cuts longer names, so that two of them could mean the same table or column.
 const NAME_BYTES_MAX: usize = 63;
 const TOPIC: &str = "${topic}";
+/// The remedy for names that differ only in their case, for either sink.
+pub const KEEP_CASE: &str =
+    "set quote.identifiers=true, or quote.sql.identifiers=always in Confluent's sink";
 
 /// A name that PostgreSQL stores as it is. `Display` quotes it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -95,6 +98,11 @@ impl Naming {
             true => text.to_ascii_lowercase(),
             false => text.to_owned(),
         })
+    }
+
+    /// Whether two different texts give the same name.
+    pub fn confuses(&self, text: &str, other: &str) -> bool {
+        self.folds_case && text != other && text.eq_ignore_ascii_case(other)
     }
 
     /// The table for a topic. Only the format's own dots separate names, unless the config says otherwise.

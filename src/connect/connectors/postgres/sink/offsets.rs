@@ -58,6 +58,13 @@ impl Offsets {
         self.table_id
     }
 
+    /// Whether the connector has written records of this partition.
+    pub fn has_progress(&self, partition: &TopicPartition) -> bool {
+        self.claims
+            .get(partition)
+            .is_some_and(|claim| claim.next_offset.is_some())
+    }
+
     /// Fences the earlier owners of the partitions, and returns the offsets that they have committed.
     pub async fn claim(
         &mut self,

@@ -11,6 +11,7 @@ use super::fields::Field;
 use super::keys::{InsertMode, Options};
 use super::layouts::{Layout, Layouts, Stored};
 use super::names::TableName;
+use super::offsets::Offsets;
 use super::spelling::Locale;
 use super::statement::{Outcome, Plan};
 use super::table::{self, Table};
@@ -96,7 +97,7 @@ enum Planned {
 
 pub struct Planner<'a, 'r> {
     options: &'a Options,
-    offsets_table: u32,
+    offsets: &'a Offsets,
     layouts: Option<&'a Layouts>,
     tables: HashMap<TableName, Table>,
     plans: HashMap<Shape, Result<Planned>>,
@@ -104,11 +105,11 @@ pub struct Planner<'a, 'r> {
 }
 
 impl<'a, 'r> Planner<'a, 'r> {
-    /// `offsets_table` is the OID of a table that records must not go to. With `layouts` it follows marked migrations.
-    pub fn new(options: &'a Options, offsets_table: u32, layouts: Option<&'a Layouts>) -> Self {
+    /// With `layouts` it follows marked migrations.
+    pub fn new(options: &'a Options, offsets: &'a Offsets, layouts: Option<&'a Layouts>) -> Self {
         Planner {
             options,
-            offsets_table,
+            offsets,
             layouts,
             tables: HashMap::new(),
             plans: HashMap::new(),
@@ -189,6 +190,13 @@ impl<'a, 'r> Planner<'a, 'r> {
             let schema_name = record.value.schema.as_ref().and_then(Schema::name);
             let is_row = options.takes_events
                 || schema_name.is_some_and(|name| name.rsplit('.').next() == Some("Value"));
+            for (old, new) in mark.iter().flat_map(|mark| &mark.renamed) {
+                options.warnings.about(&record.topic).report(&format!(
+                    "the source's column {old} is now called {new}, but {name} has both; \
+                     a copy follows such a change with insert.mode=upsert, \
+                     delete.enabled=true and schema.evolution=basic"
+                ));
+            }
             let origin = match (mark, is_row) {
                 (Some(_), _) => Origin::Marked,
                 (None, true) => Origin::Row,
@@ -199,7 +207,9 @@ impl<'a, 'r> Planner<'a, 'r> {
                 .await;
         };
         self.tables.remove(&name);
-        let stored = layouts.begin(connection, &name, mark).await?;
+        let stored = layouts
+            .begin(connection, &name, mark, &options.naming)
+            .await?;
         let planned = self
             .plan_marked(record, &name, fields, (layouts, mark, stored), connection)
             .await;
@@ -237,7 +247,9 @@ impl<'a, 'r> Planner<'a, 'r> {
             }
             Some(stored) if version < stored.version => return Ok(Planned::Skipped),
             Some(stored) if version == stored.version => {
-                layout = layout.with_columns_of(&stored.layout)
+                layout = layout.with_columns_of(&stored.layout);
+                self.check_columns(record, name, &stored.layout, connection)
+                    .await?;
             }
             Some(_) if !(self.batch.changes.is_empty() && self.batch.holds.is_empty()) => {
                 return Ok(Planned::NextBatch);
@@ -252,7 +264,19 @@ impl<'a, 'r> Planner<'a, 'r> {
                 Table::migrate(connection, name, &statements).await?;
                 self.plans.clear();
             }
-            None => {}
+            None => {
+                let dropped = layouts.forget_dropped(connection, mark).await?;
+                let mut origins = record.origin.iter();
+                if dropped >= Some(version)
+                    && origins.any(|origin| self.offsets.has_progress(&origin.partition))
+                {
+                    return Err(Error::fatal(format!(
+                        "the copy of {} has been dropped, so {name} would lack its earlier rows: \
+                         stop the connector, reset its offsets, and resume it",
+                        mark.table
+                    )));
+                }
+            }
         }
         let planned = self
             .plan_for_table(record, name.clone(), fields, Origin::Marked, connection)
@@ -267,6 +291,27 @@ impl<'a, 'r> Planner<'a, 'r> {
             self.batch.holds.push(layouts.hold(name, mark, version));
         }
         Ok(planned)
+    }
+
+    /// A column that the user has dropped is added again, but the source doesn't know that its values are needed.
+    async fn check_columns(
+        &mut self,
+        record: &Record,
+        name: &TableName,
+        stored: &Layout,
+        connection: &mut Connection,
+    ) -> Result<()> {
+        let Some(table) = Table::describe(connection, name).await? else {
+            return Ok(());
+        };
+        if let Some(column) = stored.missing_in(&table) {
+            self.options.warnings.about(&record.topic).report(&format!(
+                "{name} has lost its column {column}, \
+                 whose earlier values klamm connect verify --repair restores"
+            ));
+        }
+        self.tables.insert(name.clone(), table);
+        Ok(())
     }
 
     async fn plan_for_table(
@@ -298,7 +343,7 @@ impl<'a, 'r> Planner<'a, 'r> {
                 Table::change(connection, &name, &sql).await?
             }
         };
-        if !table.is_ordinary || table.id == self.offsets_table {
+        if !table.is_ordinary || table.id == self.offsets.table_id() {
             return Err(Error::data(format!("{name} isn't a table for records")));
         }
         let mut table = self

@@ -36,10 +36,11 @@ struct ColumnType {
     collation: String,
 }
 
+/// Without a `copy`, the original's own types stand for those of the copy.
 pub async fn pair(
     original: &mut Original,
     connection: &mut Connection,
-    copy: &str,
+    copy: Option<&str>,
     copies: &Copies,
     ignored: &[String],
 ) -> Result<Vec<Pairing>> {
@@ -55,7 +56,10 @@ pub async fn pair(
         return Err(Error::data("the two databases have different encodings"));
     }
     let own_types = types(&mut original.connection, &format!("{}::oid", original.oid)).await?;
-    let copied_types = types(connection, &format!("to_regclass({})", literal(copy))).await?;
+    let copied_types = match copy {
+        Some(copy) => types(connection, &format!("to_regclass({})", literal(copy))).await?,
+        None => HashMap::new(),
+    };
     let mut pairings = Vec::new();
     for (index, (name, field)) in original.columns.iter().enumerate() {
         let is_key = index < original.key_columns;
@@ -68,10 +72,9 @@ pub async fn pair(
         let own_type = own_types
             .get(name)
             .ok_or_else(|| Error::retriable("its columns have changed"))?;
-        // A copy that doesn't exist yet has no rows.
         let terms = match copied_types
             .get(&copied)
-            .or(copied_types.is_empty().then_some(own_type))
+            .or(copy.is_none().then_some(own_type))
         {
             Some(other) if other.name == "timestamp" && copies.shifts_timestamps() => None,
             Some(other) => terms([name, &copied], [own_type, other], is_key),
@@ -91,9 +94,13 @@ pub async fn pair(
             }),
         };
         let terms = terms.ok_or_else(|| {
+            let remedy = match is_key {
+                true => "give the copy's key the same type",
+                false => "leave it out with --ignore-column",
+            };
             Error::data(format!(
                 "its column {name} is of type {}, which can't be compared \
-                 with the copy's {}: leave it out with --ignore-column",
+                 with the copy's {}: {remedy}",
                 own_type.name,
                 copied_types.get(&copied).unwrap_or(own_type).name
             ))

@@ -14,6 +14,7 @@ use klamm_connect::{Connector, Error, Plugin, Result, Settings, SourceOffsets, T
 use serde::Serialize;
 
 use super::changes::{self, Originals};
+use super::connection::{Connection, literal};
 use super::sink::{Copies, DEBEZIUM_SINK, SINK};
 use columns::Pairing;
 use side::{Side, Version};
@@ -46,6 +47,15 @@ pub fn is_sink(connector: &Connector) -> bool {
 /// Each table that the source reads, with its topic.
 pub async fn topics(source: &Settings, context: TaskContext) -> Result<Vec<(TableName, String)>> {
     Ok(Originals::open(source, context).await?.topics().collect())
+}
+
+/// What the source's topics begin with, before any transform.
+pub fn topic_prefix(source: &Settings) -> String {
+    format!(
+        "{}{}",
+        source.text("topic.prefix"),
+        source.text("topic.delimiter")
+    )
 }
 
 /// The name in SQL of the table to which the sink writes a topic.
@@ -133,7 +143,19 @@ impl Comparison {
             .await?
             .into_table(table)
             .await?;
-        let columns = columns::pair(&mut original, &mut connection, copy, &copies, ignored).await?;
+        let sql = format!("SELECT WHERE to_regclass({}) IS NOT NULL", literal(copy));
+        // The sink creates its table, and changes its columns, only with the next row.
+        let has_copy = !connection.query(&sql).await?.is_empty()
+            && (has_rows(&mut original.connection, &original.source).await?
+                || has_rows(&mut connection, copy).await?);
+        let columns = columns::pair(
+            &mut original,
+            &mut connection,
+            has_copy.then_some(copy),
+            &copies,
+            ignored,
+        )
+        .await?;
         let terms = |side: usize| {
             columns
                 .iter()
@@ -148,7 +170,13 @@ impl Comparison {
                 terms(0),
             )
             .await?,
-            copy: Side::of_copy(connection, copy, terms(1)).await?,
+            copy: Side::new(
+                connection,
+                copy.into(),
+                has_copy.then(|| "true".into()),
+                terms(1),
+            )
+            .await?,
             columns,
         })
     }
@@ -244,6 +272,11 @@ impl Comparison {
     /// Gives the copy the rows that the original has for these keys now. The sink waits meanwhile, so it can't have written
     /// anything newer. What it writes afterwards may be older, but then ends with these rows or later ones.
     pub async fn repair(&mut self, keys: &[Key]) -> Result<()> {
+        if !self.copy.exists() {
+            return Err(Error::data(
+                "the copy doesn't exist: stop the sink, reset its offsets, and resume it, so that it creates the table",
+            ));
+        }
         if let Some(column) = self
             .columns
             .iter()
@@ -267,4 +300,10 @@ impl Comparison {
         }
         self.copy.delete_and_commit(&Vec::from_iter(absent)).await
     }
+}
+
+/// `table` is for `FROM`.
+async fn has_rows(connection: &mut Connection, table: &str) -> Result<bool> {
+    let sql = format!("SET LOCAL lock_timeout = '10s'; SELECT FROM {table} LIMIT 1");
+    Ok(!connection.query(&sql).await?.is_empty())
 }

@@ -74,22 +74,8 @@ impl Side {
         })
     }
 
-    /// The sink creates its table only with the first row.
-    pub async fn of_copy(mut connection: Connection, name: &str, terms: Vec<Term>) -> Result<Side> {
-        let exists = !connection
-            .query(&format!(
-                "SELECT WHERE to_regclass({}) IS NOT NULL",
-                literal(name)
-            ))
-            .await?
-            .is_empty();
-        Side::new(
-            connection,
-            name.into(),
-            exists.then(|| "true".into()),
-            terms,
-        )
-        .await
+    pub fn exists(&self) -> bool {
+        self.filter.is_some()
     }
 
     async fn select(&mut self, columns: &str, rest: &str) -> Result<Vec<Row>> {

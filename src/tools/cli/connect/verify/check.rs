@@ -1,18 +1,22 @@
-//! [`Check`]: the comparison of one table with its copy.
+//! [`Checks`]: compares tables with their copies.
 
 use std::collections::HashMap;
 use std::time::Duration;
 
-use indicatif::{ProgressBar, ProgressStyle};
+use futures_util::{StreamExt, stream};
+use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
 use klamm_rest::Request;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use tokio::sync::Mutex;
 
 use super::super::client::ConnectClient;
 use super::Report;
 use crate::error::CliError;
 
+/// So many tables wait together for their copies to catch up.
+const WAITING_TABLES_MAX: usize = 8;
 /// So many suspects wait together for the copy to catch up.
 const SUSPECTS_MAX: usize = 100_000;
 /// The keys of one request.
@@ -57,10 +61,18 @@ pub enum Mode {
     Repair,
 }
 
-pub struct Check<'a> {
+pub struct Checks<'a> {
     client: &'a ConnectClient,
-    pair: &'a Pair,
     ignored_columns: &'a [String],
+    /// The databases scan only one table at a time.
+    scan: Mutex<()>,
+    progress: MultiProgress,
+}
+
+/// The comparison of one table.
+struct Check<'a> {
+    checks: &'a Checks<'a>,
+    pair: &'a Pair,
     report: Report,
     progress: ProgressBar,
 }
@@ -103,14 +115,28 @@ impl Difference {
     }
 }
 
+impl<'a> Checks<'a> {
+    pub fn new(client: &'a ConnectClient, ignored_columns: &'a [String]) -> Checks<'a> {
+        Checks {
+            client,
+            ignored_columns,
+            scan: Mutex::default(),
+            progress: MultiProgress::new(),
+        }
+    }
+
+    /// The reports are in the order of the pairs.
+    pub async fn run(&self, pairs: impl IntoIterator<Item = &Pair>, mode: Mode) -> Vec<Report> {
+        let checks = stream::iter(pairs).map(|pair| Check::new(self, pair).run(mode));
+        checks.buffered(WAITING_TABLES_MAX).collect().await
+    }
+}
+
 impl<'a> Check<'a> {
-    pub fn new(
-        client: &'a ConnectClient,
-        pair: &'a Pair,
-        ignored_columns: &'a [String],
-    ) -> Check<'a> {
-        let progress =
-            ProgressBar::no_length().with_prefix(pair.full_name().escape_debug().to_string());
+    fn new(checks: &'a Checks<'a>, pair: &'a Pair) -> Check<'a> {
+        let progress = checks
+            .progress
+            .add(ProgressBar::no_length().with_prefix(pair.full_name().escape_debug().to_string()));
         if let Ok(style) = ProgressStyle::with_template(
             "{prefix} {bar:30} {human_pos} of about {human_len} rows {msg}",
         ) {
@@ -124,15 +150,14 @@ impl<'a> Check<'a> {
             ..Report::default()
         };
         Check {
-            client,
+            checks,
             pair,
-            ignored_columns,
             report,
             progress,
         }
     }
 
-    pub async fn run(mut self, mode: Mode) -> Report {
+    async fn run(mut self, mode: Mode) -> Report {
         if self.report.error.is_none() {
             self.report.error = self
                 .compare(mode)
@@ -147,7 +172,9 @@ impl<'a> Check<'a> {
     async fn compare(&mut self, mode: Mode) -> Result<(), CliError> {
         let (mut after, mut suspects) = (None, Vec::new());
         loop {
+            let turn = self.checks.scan.lock().await;
             let compared: Compared = self.step(json!({ "compare": after })).await?;
+            drop(turn);
             self.report.rows += compared.rows;
             self.progress
                 .set_length(compared.estimate.max(self.report.rows));
@@ -232,7 +259,7 @@ impl<'a> Check<'a> {
             };
             self.progress
                 .set_message(format!("waiting for {}", name.escape_debug()));
-            let status = self.client.status(name).await?;
+            let status = self.checks.client.status(name).await?;
             let mut parts = [&status.connector].into_iter().chain(&status.tasks);
             if let Some(part) =
                 parts.find(|part| matches!(&*part.state, "FAILED" | "PAUSED" | "STOPPED"))
@@ -255,9 +282,9 @@ impl<'a> Check<'a> {
             table,
             ..
         } = self.pair;
-        let body = json!({ "source": source, "table": table, "ignored_columns": self.ignored_columns, "step": step });
+        let body = json!({ "source": source, "table": table, "ignored_columns": self.checks.ignored_columns, "step": step });
         let request = Request::post(&["connectors", sink, "verify"], "", body.to_string());
-        Ok(self.client.0.send(request).await?.json()?)
+        Ok(self.checks.client.0.send(request).await?.json()?)
     }
 }
 

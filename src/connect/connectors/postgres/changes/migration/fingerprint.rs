@@ -10,6 +10,9 @@ use super::plan::{Plan, REWRITTEN, Rows};
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Fingerprint {
     pub oid: u32,
+    /// The transaction that has put it into its schema.
+    #[serde(default)]
+    placement: u32,
     /// By the OIDs of the table or its partitions, the files with their rows.
     pub files: BTreeMap<u32, File>,
     /// The numbers of the key's columns, and whether the key is checked at once. `None` until it has had a key.
@@ -37,9 +40,9 @@ pub struct Column {
     /// Whether older rows read as the default with which it was added.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_filled: bool,
-    /// For an enum, a hash of each label with its OID.
+    /// Hashes of what else decides the text of its values: each label of an enum, and the fields of a composite type.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub labels: Vec<i32>,
+    pub spellings: Vec<i32>,
 }
 
 /// What only the rows and the partitions' bounds can tell.
@@ -96,6 +99,11 @@ impl Fingerprint {
             (earlier.columns.iter())
                 .find(|old| self.column(old.number).is_none())
                 .map(|old| Plan::scan(&format!("its column {} was dropped", old.name), Rows::All)),
+            // The stream may have had a column that is gone again. If so, the layout will show it.
+            (self.last_column > earlier.last_column)
+                .then(|| Plan::scan("a column was added", Rows::None)),
+            (self.placement != earlier.placement)
+                .then(|| Plan::full("it was in another schema for a time")),
             (self.key != earlier.key).then(|| Plan::full("its key was changed")),
             is_detached.then(|| Plan::sweep("a partition was dropped or detached")),
             (evidence.attached).map(|rows| Plan::scan("a partition was attached", rows)),
@@ -124,8 +132,15 @@ impl Column {
             Some(old) if old.name != self.name => scan("was renamed", Rows::All),
             Some(old) if old.type_oid != self.type_oid => scan("got another type", Rows::All),
             // The enum may be the type of a key.
-            Some(old) if old.labels.iter().any(|label| !self.labels.contains(label)) => {
-                Some(Plan::full(&cause("has an enum whose label was renamed")))
+            Some(old)
+                if old
+                    .spellings
+                    .iter()
+                    .any(|hash| !self.spellings.contains(hash)) =>
+            {
+                Some(Plan::full(&cause(
+                    "has a type whose labels or fields were changed",
+                )))
             }
             Some(_) => None,
         }

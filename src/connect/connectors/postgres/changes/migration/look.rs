@@ -34,6 +34,19 @@ const WITHOUT_WAITING: &str = "SET LOCAL lock_timeout = '100ms'";
 /// If none of so many rows is old, the table counts as rewritten.
 const SAMPLE_ROWS: usize = 10_000;
 const SCHEMAS_VERSION_MIN: u32 = 15;
+/// The spellings of the column `a`, from all types that its own is made of.
+const SPELLINGS: &str = "
+    WITH RECURSIVE parts (oid) AS (
+        SELECT a.atttypid UNION
+        SELECT part FROM parts JOIN pg_type USING (oid), unnest(ARRAY[typelem, typbasetype]
+            || ARRAY(SELECT atttypid FROM pg_attribute WHERE attrelid = typrelid AND attnum > 0)
+            || ARRAY(SELECT rngsubtype FROM pg_range WHERE rngtypid = parts.oid)) part)
+    SELECT hashtext(e.oid || enumlabel) FROM parts JOIN pg_enum e ON enumtypid = parts.oid
+    UNION ALL
+    SELECT hashtext(typrelid || array_agg(attnum ORDER BY attnum)::text)
+    FROM parts JOIN pg_type USING (oid) JOIN pg_attribute ON attrelid = typrelid
+    WHERE attnum > 0 AND NOT attisdropped GROUP BY typrelid
+    ORDER BY 1";
 
 /// A table as it is now.
 struct Seen {
@@ -121,7 +134,8 @@ pub async fn look_at_relation(
     Ok(())
 }
 
-pub(super) async fn look_at_all(server: &mut Server, events: &mut Events) -> Result<()> {
+/// Compares all tables with their fingerprints, if the catalog has changed.
+pub async fn look_at_all(server: &mut Server, events: &mut Events) -> Result<()> {
     let (horizon, Lsn(looked_at), digest) = digest(server).await?;
     if digest != events.migrations.digest {
         let tables = catalog::list(&mut server.connection).await?;
@@ -168,6 +182,7 @@ async fn compare(server: &mut Server, events: &mut Events, tables: &[Listed]) ->
             (options.captures(&table.schema, &table.name)? && !is_signal_table).then_some(table),
         );
     }
+    check_partitions(events, &captured, tables)?;
     let mut all_seen = read(
         server,
         &Vec::from_iter(captured.iter().map(|table| table.oid)),
@@ -193,6 +208,26 @@ async fn compare(server: &mut Server, events: &mut Events, tables: &[Listed]) ->
             && tables.iter().any(|table| tracked.is_name_of(table))
         {
             tracked.presence = Presence::JustGone;
+        }
+    }
+    Ok(())
+}
+
+/// The log lacks the changes of an unlogged partition, while those of the others keep coming.
+fn check_partitions(events: &mut Events, captured: &[&Listed], tables: &[Listed]) -> Result<()> {
+    for partition in tables
+        .iter()
+        .filter(|table| !table.is_logged && !table.is_partitioned)
+    {
+        let mut carriers = captured.iter();
+        if let Some(Listed { schema, name, .. }) =
+            carriers.find(|table| partition.ancestors.contains(&table.oid))
+        {
+            events.differ_once(format!(
+                "a partition of {schema}.{name} is unlogged, so its changes aren't read: \
+                 run ALTER TABLE {} SET LOGGED",
+                partition.sql_name()
+            ))?;
         }
     }
     Ok(())
@@ -259,6 +294,9 @@ async fn read(server: &mut Server, oids: &[u32]) -> Result<HashMap<u32, Seen>> {
     let sql = format!(
         "SELECT json_build_object(
              'oid', t.oid::int8, 'last_column', relnatts,
+             'placement', coalesce((SELECT max(xmin::text::int8) FROM pg_depend
+                 WHERE classid = 'pg_class'::regclass AND objid = t.oid
+                     AND refclassid = 'pg_namespace'::regclass), 0),
              'files', (SELECT coalesce(json_object_agg(oid,
                      json_build_object('number', relfilenode::int8, 'attachment', attachment)),
                      '{{}}')
@@ -273,9 +311,9 @@ async fn read(server: &mut Server, oids: &[u32]) -> Result<HashMap<u32, Seen>> {
                      'is_filled', EXISTS (SELECT FROM pg_attribute
                          WHERE attrelid = ANY (tree)
                              AND attname = a.attname AND atthasmissing),
-                     'labels', ARRAY(SELECT hashtext(oid || enumlabel) FROM pg_enum
-                         WHERE enumtypid IN (atttypid, typelem, typbasetype) ORDER BY oid))
-                 FROM pg_attribute a JOIN pg_type y ON y.oid = atttypid
+                     'spellings', CASE WHEN atttypid < {FIRST_USER_OID} THEN '{{}}'
+                         ELSE ARRAY({SPELLINGS}) END)
+                 FROM pg_attribute a
                  WHERE attrelid = t.oid AND attnum > 0 AND NOT attisdropped
                      AND attgenerated = '' ORDER BY attnum)),
              relfilenode = t.oid
@@ -301,7 +339,7 @@ async fn read(server: &mut Server, oids: &[u32]) -> Result<HashMap<u32, Seen>> {
             && fingerprint
                 .columns
                 .iter()
-                .all(|column| column.labels.is_empty());
+                .all(|column| column.spellings.is_empty());
         Ok((
             fingerprint.oid,
             Seen {
@@ -372,9 +410,30 @@ async fn report_absence(server: &mut Server, events: &mut Events, index: usize) 
         catalog::list(&mut server.connection).await?,
         &server.options,
     );
+    let published = Published::read(&mut server.connection, options).await?;
     let tracked = &mut events.migrations.tables[index];
     let (name, oid) = (tracked.full_name(), tracked.fingerprint.oid);
     let named = tables.iter().find(|table| tracked.is_name_of(table));
+    if let Some(partition) = named {
+        let mut ancestors = tables
+            .iter()
+            .filter(|table| partition.ancestors.contains(&table.oid));
+        if let Some(Listed {
+            schema,
+            name: carrier,
+            ..
+        }) = ancestors.find(|table| published.has(table.oid))
+        {
+            let news = format!(
+                "{name} has become a partition, so its changes are now those of {schema}.{carrier}"
+            );
+            if !options.captures(schema, carrier)? {
+                return events.differ(format!("{news}: include that table instead"));
+            }
+            log::info!("{news}");
+            return Ok(());
+        }
+    }
     let (problem, ends_capture) = match (named, tables.iter().find(|table| table.oid == oid)) {
         (Some(table), _) if !table.is_logged => {
             let remedy = format!(
@@ -400,7 +459,7 @@ async fn report_absence(server: &mut Server, events: &mut Events, index: usize) 
         (None, Some(table)) => {
             let problem = format!(
                 "{name} was renamed to {}.{}, so its topic gets no more changes: give it its name back, or include the new \
-                 name instead of the old one",
+                 name instead of the old one, and let the sinks read the topic of the new name",
                 table.schema, table.name
             );
             (problem, !options.captures(&table.schema, &table.name)?)

@@ -30,7 +30,7 @@ use super::server::Server;
 use super::table::{Definition, Table};
 pub use copier::Copier;
 use layouts::Difference;
-pub use look::{look, look_at_relation};
+pub use look::{look, look_at_all, look_at_relation};
 use plan::Plan;
 use tracked::{Duty, Presence, Recopy, Tracked};
 
@@ -122,7 +122,7 @@ impl Migrations {
         events
             .migrations
             .restore(offsets, server.copies && !has_begun)?;
-        look::look_at_all(server, events).await?;
+        look_at_all(server, events).await?;
         let migrations = &mut events.migrations;
         migrations.catalog.copies = server.copies;
         for index in 0..migrations.tables.len() {

@@ -156,6 +156,10 @@ async fn an_exact_source_fails_where_its_topic_would_differ() {
             "ALTER TABLE t DROP CONSTRAINT t_pkey; INSERT INTO t VALUES (1)",
             "it needs a primary key",
         ),
+        (
+            "ALTER TABLE t ADD list int[] DEFAULT '[0:1]={1,2}'",
+            "t.list loses the bounds",
+        ),
         ("ALTER TABLE t SET UNLOGGED", "public.t is unlogged"),
     ];
     for (migration, cause) in cases {
@@ -163,5 +167,122 @@ async fn an_exact_source_fails_where_its_topic_would_differ() {
         let mut task = started(&server, Some("true")).await;
         server.sql(migration);
         task.assert_fails(cause).await;
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn what_happens_between_two_looks_is_copied() {
+    const MOOD: &str = "CREATE TYPE mood AS ENUM ('sad')";
+    let cases = [
+        (
+            "",
+            "ALTER TABLE t ADD gone int; UPDATE t SET gone = 1 WHERE id = 1; ALTER TABLE t DROP gone",
+        ),
+        (
+            &*format!("{MOOD}; ALTER TABLE t ADD mood mood"),
+            "ALTER TYPE mood ADD VALUE 'new'; UPDATE t SET mood = 'new' WHERE id = 1; ALTER TYPE mood RENAME VALUE 'new' TO 'old'",
+        ),
+        (
+            &format!(
+                "{MOOD}; CREATE DOMAIN inside AS mood[]; CREATE DOMAIN outside AS inside; ALTER TABLE t ADD moods outside DEFAULT '{{sad}}'"
+            ),
+            "ALTER TYPE mood RENAME VALUE 'sad' TO 'blue'",
+        ),
+        (
+            "CREATE TYPE place AS (x int); ALTER TABLE t ADD place place DEFAULT '(1)'",
+            "ALTER TYPE place ADD ATTRIBUTE y int",
+        ),
+        (
+            "CREATE SCHEMA other",
+            "ALTER TABLE t SET SCHEMA other; ALTER TABLE other.t SET SCHEMA public",
+        ),
+    ];
+    for (preparation, migration) in cases {
+        let server = PostgreSql::start();
+        let mut task = started(&server, Some("true")).await;
+        task.set("include.unknown.datatypes", "true");
+        server.sql(&format!("{preparation}; SELECT txid_current()"));
+        task.settle(&server).await;
+        task.records.clear();
+        server.sql(migration);
+        task.settle(&server).await;
+        assert!(task.summary().contains(&"r 2".into()), "{migration}");
+    }
+}
+
+/// An exact source of all tables, whose changes come under the names of partitioned tables.
+async fn with_partitions(server: &PostgreSql) -> Task {
+    server.sql(
+        "CREATE TABLE t (id int PRIMARY KEY) PARTITION BY LIST (id);
+         CREATE TABLE first PARTITION OF t FOR VALUES IN (1, 2); INSERT INTO t VALUES (1)",
+    );
+    let config = [
+        ("status.update.interval.ms", "20"),
+        ("publish.via.partition.root", "true"),
+        (keys::EXACT, "true"),
+    ];
+    let mut task = Task::new(server, &config);
+    task.read(1).await;
+    task
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_partition_is_never_missed_as_a_table_of_its_own() {
+    let server = PostgreSql::start();
+    let mut task = with_partitions(&server).await;
+    server.sql(
+        "INSERT INTO t VALUES (2); CREATE TABLE second (id int PRIMARY KEY);
+         INSERT INTO second VALUES (3)",
+    );
+    task.settle(&server).await;
+    server.sql("ALTER TABLE t ATTACH PARTITION second FOR VALUES IN (3)");
+    // An absence is reported at the third look.
+    for _ in 0..4 {
+        task.settle(&server).await;
+    }
+    assert_eq!(task.summary(), ["r 1", "c 2", "c 3", "r 3"]);
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn an_unlogged_partition_fails_the_task_until_it_is_logged() {
+    let server = PostgreSql::start();
+    let mut task = with_partitions(&server).await;
+    server.sql("ALTER TABLE first SET UNLOGGED; UPDATE t SET id = 2");
+    task.assert_fails("run ALTER TABLE \"public\".\"first\" SET LOGGED")
+        .await;
+    server.sql("ALTER TABLE first SET LOGGED");
+    task.settle(&server).await;
+    assert_eq!(task.summary(), ["r 1", "d 1", "r 2"]);
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn only_an_exact_source_keeps_zones_and_leading_zeros() {
+    for exact in [Some("true"), None] {
+        let server = PostgreSql::start();
+        let mut task = started(&server, exact).await;
+        server.sql("ALTER TABLE t ADD at timetz DEFAULT '12:00+02', ADD bits varbit DEFAULT '001'");
+        task.settle(&server).await;
+        let row = task
+            .records
+            .last()
+            .unwrap()
+            .value
+            .value
+            .get("after")
+            .unwrap();
+        let texts = ["at", "bits"].map(|field| row.get(field).unwrap().as_str());
+        let warned = ["t.at loses the zones", "t.bits loses the leading zeros"]
+            .map(|part| task.has_warned(part));
+        match exact {
+            Some(_) => assert_eq!(
+                (texts, warned),
+                ([Some("12:00:00+02:00"), Some("001")], [false; 2])
+            ),
+            None => assert_eq!((texts, warned), ([Some("10:00:00Z"), None], [true; 2])),
+        }
     }
 }

@@ -2,7 +2,7 @@
 
 use klamm_connect::{Field, Schema, Text, Type, Value, java};
 
-use super::{Codec, DataType, semantic, structure};
+use super::{Codec, DataType, Loss, semantic, structure};
 
 pub fn array(element: Codec, data_type: &DataType) -> Codec {
     let (has_required_elements, delimiter) =
@@ -12,12 +12,14 @@ pub fn array(element: Codec, data_type: &DataType) -> Codec {
     } else {
         element.schema.clone().optional()
     };
-    Codec::new(Schema::of(Type::Array(schema)), "{}", move |text| {
+    let losses = element.losses.clone();
+    let codec = Codec::new(Schema::of(Type::Array(schema)), "{}", move |text| {
         let values = elements(text, delimiter)?
             .into_iter()
             .map(|text| text.map_or(Some(Value::Null), |text| element.parse(&text)));
         values.collect::<Option<_>>().map(Value::Array)
-    })
+    });
+    Codec { losses, ..codec }.with_loss(Loss::Bounds)
 }
 
 /// The elements of an array such as `[0:2]={1,NULL,"a b"}`, unless it has several dimensions.

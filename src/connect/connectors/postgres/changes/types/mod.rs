@@ -3,6 +3,7 @@
 mod collections;
 mod defaults;
 mod geometry;
+mod loss;
 mod numeric;
 mod placeholder;
 mod temporal;
@@ -13,9 +14,11 @@ use bytes::Bytes;
 use klamm_connect::{ConfigError, Schema, Settings, Struct, Text, Type, Value};
 use serde::{Deserialize, Serialize};
 
+use super::keys::EXACT;
 use super::options;
 use crate::postgres::markers;
 pub use defaults::default;
+use loss::Loss;
 use numeric::DecimalMode;
 use temporal::TimeMode;
 
@@ -109,6 +112,7 @@ pub struct Modes {
     has_interval_strings: bool,
     has_hstore_maps: bool,
     includes_unknown: bool,
+    is_exact: bool,
     placeholder: Bytes,
 }
 
@@ -128,6 +132,7 @@ impl Modes {
                 == "string",
             has_hstore_maps: settings.text("hstore.handling.mode") == "map",
             includes_unknown: settings.boolean("include.unknown.datatypes"),
+            is_exact: settings.text(EXACT) == "true",
             placeholder: markers::placeholder(settings)?.into(),
         })
     }
@@ -167,6 +172,8 @@ pub struct Codec {
     pub schema: Schema,
     /// What Debezium puts into a required field whose value the log doesn't have.
     pub zero: Value,
+    /// What values may lose in the schema.
+    pub losses: Vec<Loss>,
     parser: Parser,
     is_hstore: bool,
 }
@@ -182,9 +189,15 @@ impl Codec {
         Codec {
             schema,
             zero,
+            losses: Vec::new(),
             parser: Box::new(parser),
             is_hstore: false,
         }
+    }
+
+    fn with_loss(mut self, loss: Loss) -> Codec {
+        self.losses.push(loss);
+        self
     }
 
     /// `None` for a type whose columns are left out.
@@ -228,7 +241,10 @@ fn scalar(data_type: &DataType, modes: &Modes) -> Option<Codec> {
         "float8" => number::<f64>(Type::Float64),
         "numeric" => numeric::numeric(modifier, modes.decimal),
         "money" => numeric::money(modifier, modes.money_scale, modes.decimal),
-        "bit" | "varbit" => numeric::bits(modifier),
+        "bit" => numeric::bits(modifier),
+        "varbit" if modes.is_exact => string(Schema::of(Type::String)),
+        "varbit" if modifier == 1 => numeric::bits(modifier),
+        "varbit" => numeric::bits(modifier).with_loss(Loss::LeadingZeros),
         "text" | "varchar" | "bpchar" | "char" | "name" | "citext" | "isbn" | "inet" | "cidr"
         | "macaddr" | "macaddr8" | "int4range" | "int8range" | "numrange" | "daterange"
         | "tsrange" | "tstzrange" => string(Schema::of(Type::String)),
@@ -242,7 +258,8 @@ fn scalar(data_type: &DataType, modes: &Modes) -> Option<Codec> {
         }),
         "date" => temporal::date(modes.time),
         "time" => temporal::time(modifier, modes.time),
-        "timetz" => temporal::zoned_time(),
+        "timetz" if modes.is_exact => temporal::time_in_own_zone(),
+        "timetz" => temporal::zoned_time().with_loss(Loss::Zone),
         "timestamp" => temporal::timestamp(modifier, modes.time),
         "timestamptz" => temporal::zoned_timestamp(modifier),
         "interval" if modes.has_interval_strings => temporal::interval_string(),

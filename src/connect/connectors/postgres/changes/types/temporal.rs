@@ -85,6 +85,18 @@ pub fn zoned_time() -> Codec {
     })
 }
 
+/// Such as `12:00:00+02:00`. PostgreSQL takes the same moment in another zone for another value.
+pub fn time_in_own_zone() -> Codec {
+    Codec::new(zoned_time().schema, "00:00:00+00", |text| {
+        let (time, zone) = str::split_at(text, text.find(['+', '-'])?);
+        Some(match zone {
+            "+00" => format!("{time}Z").into(),
+            _ if zone.contains(':') => text.clone().into(),
+            _ => format!("{text}:00").into(),
+        })
+    })
+}
+
 pub fn timestamp(precision: i32, mode: TimeMode) -> Codec {
     let is_adaptive = matches!(
         mode,
