@@ -170,7 +170,8 @@ impl Stream {
         follow_publication(server, offset).await?;
         offset.row_keys.look_at_all(server, offset.lsn).await?;
         server.measure(offset.lsn).await?;
-        migration::look(server, events).await
+        migration::look_at_all(server, events).await?;
+        migration::report_absences(server, events).await
     }
 
     async fn handle(

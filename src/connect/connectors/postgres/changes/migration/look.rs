@@ -3,12 +3,12 @@
 //! The catalog is ahead of the stream, and shows only the sum of the migrations since the last look. What they have undone again
 //! matters only if rows have changed in between, and then the stream describes the table as it was.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 
-use klamm_connect::{Error, Result};
+use klamm_connect::Result;
 use klamm_model::join;
 
-use super::super::catalog::{self, FIRST_USER_OID, KEY_CONDITION, KEY_PREFERENCE, Listed};
+use super::super::catalog::{self, FIRST_USER_OID, Listed};
 use super::super::events::Events;
 use super::super::offset::Lsn;
 use super::super::pgoutput::Relation;
@@ -16,8 +16,9 @@ use super::super::published::Published;
 use super::super::server::{LOG_END, Server};
 use super::fingerprint::{Evidence, Fingerprint};
 use super::plan::{Plan, Rows};
+use super::seen::{Seen, read};
 use super::tracked::Presence;
-use crate::postgres::connection::{Row, identifier, literal};
+use crate::postgres::connection::Row;
 
 /// The catalogs whose changes may be migrations, besides that of columns.
 const CATALOGS: [&str; 7] = [
@@ -34,43 +35,6 @@ const WITHOUT_WAITING: &str = "SET LOCAL lock_timeout = '100ms'";
 /// If none of so many rows is old, the table counts as rewritten.
 const SAMPLE_ROWS: usize = 10_000;
 const SCHEMAS_VERSION_MIN: u32 = 15;
-/// The spellings of the column `a`, from all types that its own is made of.
-const SPELLINGS: &str = "
-    WITH RECURSIVE parts (oid) AS (
-        SELECT a.atttypid UNION
-        SELECT part FROM parts JOIN pg_type USING (oid), unnest(ARRAY[typelem, typbasetype]
-            || ARRAY(SELECT atttypid FROM pg_attribute WHERE attrelid = typrelid AND attnum > 0)
-            || ARRAY(SELECT rngsubtype FROM pg_range WHERE rngtypid = parts.oid)) part)
-    SELECT hashtext(e.oid || enumlabel) FROM parts JOIN pg_enum e ON enumtypid = parts.oid
-    UNION ALL
-    SELECT hashtext(typrelid || array_agg(attnum ORDER BY attnum)::text)
-    FROM parts JOIN pg_type USING (oid) JOIN pg_attribute ON attrelid = typrelid
-    WHERE attnum > 0 AND NOT attisdropped GROUP BY typrelid
-    ORDER BY 1";
-
-/// A table as it is now.
-struct Seen {
-    fingerprint: Fingerprint,
-    /// Whether the publication has had it since its creation, and no migration has changed its rows.
-    is_pristine: bool,
-}
-
-/// Looks at all tables, and reports those that have been gone since the previous call.
-pub async fn look(server: &mut Server, events: &mut Events) -> Result<()> {
-    look_at_all(server, events).await?;
-    for index in 0..events.migrations.tables.len() {
-        let presence = &mut events.migrations.tables[index].presence;
-        match *presence {
-            Presence::JustGone => *presence = Presence::Gone,
-            Presence::Gone => {
-                *presence = Presence::Reported;
-                report_absence(server, events, index).await?;
-            }
-            Presence::Present | Presence::Unreadable | Presence::Reported => {}
-        }
-    }
-    Ok(())
-}
 
 /// The stream describes a table before its first change, and again after a migration. `previous` is the table that it has
 /// described just before, as it does with the table of a partition.
@@ -289,74 +253,6 @@ fn narrow(
     Ok(())
 }
 
-/// Takes no locks, so that a migration that is under way doesn't hold up the other tables.
-async fn read(server: &mut Server, oids: &[u32]) -> Result<HashMap<u32, Seen>> {
-    let sql = format!(
-        "SELECT json_build_object(
-             'oid', t.oid::int8, 'last_column', relnatts,
-             'placement', coalesce((SELECT max(xmin::text::int8) FROM pg_depend
-                 WHERE classid = 'pg_class'::regclass AND objid = t.oid
-                     AND refclassid = 'pg_namespace'::regclass), 0),
-             'files', (SELECT coalesce(json_object_agg(oid,
-                     json_build_object('number', relfilenode::int8, 'attachment', attachment)),
-                     '{{}}')
-                 FROM unnest(tree, attachments) tree (oid, attachment)
-                     JOIN pg_class USING (oid) WHERE relkind = 'r'),
-             'key', (SELECT concat((indkey::int2[])[0:indnkeyatts - 1], indimmediate)
-                 FROM pg_index JOIN pg_class c ON c.oid = indexrelid
-                 WHERE indrelid = t.oid AND {KEY_CONDITION} ORDER BY {KEY_PREFERENCE} LIMIT 1),
-             'columns', ARRAY(SELECT json_build_object(
-                     'number', attnum, 'name', attname,
-                     'type_oid', CASE atttypid WHEN 1043 THEN 25 ELSE atttypid::int8 END,
-                     'is_filled', EXISTS (SELECT FROM pg_attribute
-                         WHERE attrelid = ANY (tree)
-                             AND attname = a.attname AND atthasmissing),
-                     'spellings', CASE WHEN atttypid < {FIRST_USER_OID} THEN '{{}}'
-                         ELSE ARRAY({SPELLINGS}) END)
-                 FROM pg_attribute a
-                 WHERE attrelid = t.oid AND attnum > 0 AND NOT attisdropped
-                     AND attgenerated = '' ORDER BY attnum)),
-             relfilenode = t.oid
-                 AND NOT EXISTS (SELECT FROM pg_attribute
-                     WHERE attrelid = t.oid AND (attisdropped OR atthasmissing))
-                 AND EXISTS (SELECT FROM pg_publication p
-                     WHERE pubname = {} AND puballtables)
-         FROM pg_class t, LATERAL (
-             WITH RECURSIVE below (oid, attachment) AS (
-                 SELECT t.oid, 0 UNION ALL
-                 SELECT inhrelid, hashtext(concat(attachment, i.xmin))
-                 FROM below JOIN pg_inherits i ON inhparent = oid WHERE t.relkind = 'p')
-             SELECT array_agg(oid) AS tree, array_agg(attachment) AS attachments
-             FROM below) partitions
-         WHERE t.oid IN (SELECT unnest('{{{}}}'::oid[]))",
-        literal(&server.options.publication),
-        join(oids, ",")
-    );
-    let seen = |row: &Row| {
-        let fingerprint: Fingerprint = serde_json::from_str(row.text(0)).map_err(Error::fatal)?;
-        // An enum's label may have been renamed since.
-        let is_pristine = row.flag(1)
-            && fingerprint
-                .columns
-                .iter()
-                .all(|column| column.spellings.is_empty());
-        Ok((
-            fingerprint.oid,
-            Seen {
-                fingerprint,
-                is_pristine,
-            },
-        ))
-    };
-    server
-        .connection
-        .query(&sql)
-        .await?
-        .iter()
-        .map(seen)
-        .collect()
-}
-
 async fn gather(
     server: &mut Server,
     fingerprint: &Fingerprint,
@@ -402,75 +298,4 @@ async fn try_to_ask(server: &mut Server, sql: &str) -> Result<Option<String>> {
     Ok(rows
         .ok()
         .and_then(|rows| Some(rows.first()?.get(0)?.into())))
-}
-
-/// Says what has become of a table. Only one that was dropped leaves nothing that a copy could differ from.
-async fn report_absence(server: &mut Server, events: &mut Events, index: usize) -> Result<()> {
-    let (tables, options) = (
-        catalog::list(&mut server.connection).await?,
-        &server.options,
-    );
-    let published = Published::read(&mut server.connection, options).await?;
-    let tracked = &mut events.migrations.tables[index];
-    let (name, oid) = (tracked.full_name(), tracked.fingerprint.oid);
-    let named = tables.iter().find(|table| tracked.is_name_of(table));
-    if let Some(partition) = named {
-        let mut ancestors = tables
-            .iter()
-            .filter(|table| partition.ancestors.contains(&table.oid));
-        if let Some(Listed {
-            schema,
-            name: carrier,
-            ..
-        }) = ancestors.find(|table| published.has(table.oid))
-        {
-            let news = format!(
-                "{name} has become a partition, so its changes are now those of {schema}.{carrier}"
-            );
-            if !options.captures(schema, carrier)? {
-                return events.differ(format!("{news}: include that table instead"));
-            }
-            log::info!("{news}");
-            return Ok(());
-        }
-    }
-    let (problem, ends_capture) = match (named, tables.iter().find(|table| table.oid == oid)) {
-        (Some(table), _) if !table.is_logged => {
-            let remedy = format!(
-                "run ALTER TABLE {} SET LOGGED, or exclude it",
-                table.sql_name()
-            );
-            (
-                format!("{name} is unlogged, so its changes aren't read: {remedy}"),
-                oid > 0,
-            )
-        }
-        (Some(table), _) => {
-            let (publication, table) = (identifier(&options.publication), table.sql_name());
-            let remedy =
-                format!("run ALTER PUBLICATION {publication} ADD TABLE {table}, or exclude it");
-            (
-                format!(
-                    "the publication doesn't have the table that is now called {name}: {remedy}"
-                ),
-                oid > 0,
-            )
-        }
-        (None, Some(table)) => {
-            let problem = format!(
-                "{name} was renamed to {}.{}, so its topic gets no more changes: give it its name back, or include the new \
-                 name instead of the old one, and let the sinks read the topic of the new name",
-                table.schema, table.name
-            );
-            (problem, !options.captures(&table.schema, &table.name)?)
-        }
-        (None, None) => {
-            log::info!("{name} was dropped; its topic keeps its rows");
-            return Ok(());
-        }
-    };
-    match (tracked.recopy(), ends_capture) {
-        (Some(_), true) => Err(Error::fatal(problem)),
-        _ => events.differ(problem),
-    }
 }

@@ -7,12 +7,14 @@
 //!
 //! Each table has an offset of its own, which is written only when it changes.
 
+mod absence;
 mod copier;
 mod fingerprint;
 mod keys;
 mod layouts;
 mod look;
 mod plan;
+mod seen;
 mod tracked;
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
@@ -28,9 +30,10 @@ use super::options::Options;
 use super::pgoutput::Cell;
 use super::server::Server;
 use super::table::{Definition, Table};
+pub use absence::report_absences;
 pub use copier::Copier;
 use layouts::Difference;
-pub use look::{look, look_at_all, look_at_relation};
+pub use look::{look_at_all, look_at_relation};
 use plan::Plan;
 use tracked::{Duty, Presence, Recopy, Tracked};
 
