@@ -4,7 +4,7 @@ use std::process::Command;
 
 use klamm_harness::sql::{Ended, assert_mentions};
 use klamm_harness::{binary, eventually};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::pipeline::{Converter, Pipeline, Servers, Setup};
 use crate::postgresql_server::{PostgreSql, repository_file};
@@ -215,6 +215,7 @@ fn two_sources_share_a_copy_which_no_repair_empties() {
     for key in ["database.dbname", "topic.prefix", "slot.name"] {
         source[key] = "branch".into();
     }
+    (source["name"], sink["name"]) = ("branch-source".into(), "branch-sink".into());
     source["database.password"] = PostgreSql::PASSWORD.into();
     sink["connection.password"] = PostgreSql::PASSWORD.into();
     sink["topics"] = "branch.public.orders".into();
@@ -259,12 +260,7 @@ fn a_dropped_copy_fails_its_sink_until_the_offsets_are_reset() {
          \\connect postgres
          UPDATE orders SET amount = 0 WHERE k1 = 1",
     );
-    eventually("the sink fails", || {
-        connect
-            .status(&sink)
-            .to_string()
-            .contains("has been dropped")
-    });
+    pipeline.await_complaint("has been dropped");
     pipeline.verify(&["--repair"]).assert_refused(&[]);
 
     connect.act(&sink, "stop");
@@ -276,4 +272,50 @@ fn a_dropped_copy_fails_its_sink_until_the_offsets_are_reset() {
     });
     connect.act(&sink, "resume");
     pipeline.await_equal_copies();
+}
+
+#[test]
+#[ignore = "needs PostgreSQL, MinIO and klamm-sql"]
+fn tables_whose_names_differ_only_in_case_share_no_copy() {
+    let mut servers = Servers::start();
+    let twin = r#"CREATE TABLE "Orders" (LIKE orders INCLUDING ALL);
+        INSERT INTO "Orders" VALUES (1, 'Eve', NULL, 0)"#;
+    let pipeline = start(&mut servers, Converter::Default, twin);
+    pipeline.set("postgres", "topics", "shop1.public.Orders");
+    pipeline.await_complaint("would overwrite each other's rows");
+    let first = "\\connect reports\nSELECT customer FROM shop1_public_orders WHERE k1 = 1";
+    assert_eq!(pipeline.servers.database.sql(first), "Ada");
+}
+
+#[test]
+#[ignore = "needs PostgreSQL, MinIO and klamm-sql"]
+fn a_repair_restores_a_column_that_was_dropped_in_the_copy() {
+    let mut servers = Servers::start();
+    let mut pipeline = start(&mut servers, Converter::Default, "");
+    pipeline.servers.database.sql(
+        "\\connect reports
+         ALTER TABLE shop1_public_orders DROP day;
+         \\connect postgres
+         UPDATE orders SET amount = 0 WHERE k1 = 1",
+    );
+    pipeline.await_complaint("has lost its column day");
+    assert_mentions(&pipeline.verify(&["--repair"]).stdout(), &["1 repaired"]);
+    pipeline.await_equal_copies();
+}
+
+#[test]
+#[ignore = "needs PostgreSQL, MinIO and klamm-sql"]
+fn a_sink_that_may_not_delete_warns_of_a_renamed_column() {
+    let mut servers = Servers::start();
+    let pipeline = start(&mut servers, Converter::Default, "");
+    let (connect, sink) = (&pipeline.connect, pipeline.name("postgres"));
+    connect.act(&sink, "stop");
+    eventually("the sink has no tasks", || {
+        connect.status(&sink)["tasks"] == json!([])
+    });
+    pipeline.set("postgres", "delete.enabled", "false");
+    connect.act(&sink, "resume");
+    let database = &pipeline.servers.database;
+    database.sql("ALTER TABLE orders RENAME day TO date");
+    pipeline.await_complaint("day is now called date");
 }

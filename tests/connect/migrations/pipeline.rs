@@ -230,16 +230,31 @@ impl<'a> Pipeline<'a> {
                 deadline = Instant::now() + WAIT_MAX;
             }
             if Instant::now() >= deadline {
-                let status = |name: &String| {
-                    let path = format!("/connectors/{name}/status?warnings=true");
-                    self.connect.ok("GET", &path, &Value::Null)["tasks"].to_string()
-                };
-                let statuses = Vec::from_iter(self.names().iter().map(status));
+                let statuses = Vec::from_iter(self.names().iter().map(|name| self.tasks(name)));
                 panic!("{difference}\n{}", statuses.join("\n"));
             }
             std::thread::sleep(COMPARISON_INTERVAL);
         }
         println!("  -- the copies are equal");
+    }
+
+    /// Waits until a warning or a failure of the PostgreSQL sink has this text.
+    pub fn await_complaint(&self, text: &str) {
+        eventually(&format!("the sink says: {text}"), || {
+            self.tasks(&self.name("postgres")).contains(text)
+        });
+    }
+
+    /// A connector's tasks as JSON, with their warnings.
+    fn tasks(&self, name: &str) -> String {
+        let path = format!("/connectors/{name}/status?warnings=true");
+        self.connect.ok("GET", &path, &Value::Null)["tasks"].to_string()
+    }
+
+    /// Replaces a key of a connector's config.
+    pub fn set(&self, role: &str, key: &str, value: &str) {
+        let path = format!("/connectors/{}/config", self.name(role));
+        self.connect.ok("PATCH", &path, &json!({key: value}));
     }
 
     fn difference(&self) -> Option<String> {
