@@ -66,7 +66,9 @@ fn each_type_passes_each_converter_a_query_and_the_sink() {
     let fields = Vec::from_iter(fields)
         .join(", ")
         .replace("after.instant", "after.instant::timestamptz");
-    let selects = writers().map(|(name, settings)| {
+    let selects = writers().map(|(name, mut settings)| {
+        // The migration below would otherwise have the table copied again.
+        settings["klamm.exact"] = "false".into();
         start_source(&server, &database, name, settings);
         server.await_rows(&format!("SELECT count(*) FROM {name}.public.t"), &["1"]);
         let filter = "--filter=value.after.price<-19.9 and \
