@@ -1,6 +1,6 @@
 //! Values mean the same in PostgreSQL, in each converter's records, in queries, and in a sink's table.
 
-use klamm_harness::sql::retry;
+use klamm_harness::sql::{assert_mentions, retry};
 use serde_json::{Value, json};
 
 use crate::postgresql::PostgreSql;
@@ -131,6 +131,61 @@ fn each_type_passes_each_converter_a_query_and_the_sink() {
             _ => Err(database.sql("TABLE copies; TABLE decimals")),
         }
     });
+}
+
+#[test]
+#[ignore = "needs PostgreSQL, and `cargo build -p klamm-sql`"]
+fn a_query_of_change_events_never_misreads_a_column_that_gets_another_type() {
+    let (server, database) = (Server::start(), PostgreSql::start());
+    database.sql(
+        "CREATE TABLE t (id int PRIMARY KEY, at text, ratio float8);
+         INSERT INTO t VALUES (1, 'soon', 0.5)",
+    );
+    let writers = Vec::from_iter(writers().into_iter().filter(|(name, _)| *name != "texts"));
+    let create = |query: &str, columns: &str, writer: &str| {
+        server.run(&format!(
+            "CREATE TABLE {query}_{writer} AS SELECT {columns} FROM debezium({writer}.public.t)"
+        ))
+    };
+    for (name, settings) in &writers {
+        let mut settings = settings.clone();
+        settings["klamm.exact"] = "true".into();
+        start_source(&server, &database, name, settings);
+        server.await_rows(&format!("SELECT count(*) FROM {name}.public.t"), &["1"]);
+        let subject = format!("{name}.public.t-value");
+        let arguments = ["schema", "compatibility", &subject, "none"];
+        server.klamm(&arguments, "").stdout();
+        create("ids", "id", name);
+        create("earlier", "id, at", name);
+    }
+    let _worker = server.worker("state");
+    database.sql(
+        "ALTER TABLE t ALTER at TYPE date USING '2026-07-01',
+             ALTER ratio TYPE bigint USING 9007199254740993;
+         INSERT INTO t VALUES (2)",
+    );
+
+    let rows = ["1,2026-07-01,9007199254740993", "2,,"];
+    for (name, _) in writers {
+        let status =
+            server.await_status(json!({"name": format!("earlier_{name}"), "state": "failed"}));
+        assert_mentions(&status["error"].to_string(), &["at", "from TEXT to DATE"]);
+        server.await_rows(
+            &format!("SELECT id FROM ids_{name} ORDER BY id"),
+            &["1", "2"],
+        );
+
+        create("later", "*", name);
+        for table in [
+            format!("later_{name}"),
+            format!("debezium({name}.public.t)"),
+        ] {
+            server.await_rows(
+                &format!("SELECT id, at, ratio FROM {table} ORDER BY id"),
+                &rows,
+            );
+        }
+    }
 }
 
 #[test]

@@ -6,10 +6,7 @@ use datafusion::common::{Result, TableReference};
 use datafusion::datasource::{TableProvider, ViewTable, provider_as_source};
 use datafusion::functions::core::expr_fn::get_field;
 use datafusion::logical_expr::{LogicalPlanBuilder, ident};
-use klamm_sql_read::Source;
-
-/// An event's field with the row, which is null for a deletion.
-pub const AFTER: &str = "after";
+use klamm_sql_read::{AFTER, Source};
 
 /// `events` has the latest event of each key.
 pub fn view(

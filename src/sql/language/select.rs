@@ -13,13 +13,13 @@ use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::Token;
 use klamm_sql_data::{Field, Struct, Type};
-use klamm_sql_read::{Envelopes, Formats, Metadata, PAYLOAD, SCHEMA, Source};
+use klamm_sql_read::{AFTER, Envelopes, Formats, Metadata, PAYLOAD, SCHEMA, Sample, Source};
 
 use super::declared::{declare, have_same_name};
 use super::exact::check_set_operations;
 use super::statement::tokenize;
 use super::walk::visit_mut;
-use super::{Dialect, debezium, lateral, table_function, time, wildcards};
+use super::{Dialect, lateral, table_function, time, wildcards};
 
 /// By the names that a query has for them.
 pub type Sources = BTreeMap<String, Source>;
@@ -69,6 +69,14 @@ impl Table {
         self.is_latest != Some(false) && self.formats == Formats::default()
     }
 
+    /// An empty sample that finds the table's columns.
+    pub fn sample(&self) -> Sample {
+        match self.has_change_events {
+            true => Sample::of_change_events(self.formats),
+            false => Sample::new(self.formats),
+        }
+    }
+
     /// Whether the source has the types that are declared.
     pub fn allows(&self, source: &Source) -> Result<bool> {
         let mut value = source.value.clone();
@@ -81,13 +89,12 @@ impl Table {
             let row = value
                 .fields
                 .iter_mut()
-                .find(|it| it.name == debezium::AFTER)
+                .find(|it| it.name == AFTER)
                 .and_then(|it| it.kind.inner_struct());
             value = row.with_context(|| {
                 format!(
                     "{} has no change event with a row in the field {}",
-                    self.topic,
-                    debezium::AFTER
+                    self.topic, AFTER
                 )
             })?;
         }
@@ -166,6 +173,9 @@ impl Uses {
     pub fn apply(&self, table: &Table, mut source: Source) -> Result<Source> {
         source.is_latest = table.is_latest.unwrap_or(source.is_latest);
         self.open_envelopes(&mut source, table);
+        if let Some(layout) = &mut source.layout {
+            layout.note_columns(&source.value, |name| self.has_wildcard || self.names(name));
+        }
         self.close(&mut source.value, self.has_wildcard);
         table.declare_in(&mut source.value)?;
         let fields = &source.value.fields;
@@ -297,8 +307,7 @@ impl Uses {
         }
         *name = vec![written.clone()].into();
         let has_change_events = is_latest.is_some() && function == "debezium";
-        self.words
-            .extend(has_change_events.then(|| debezium::AFTER.into()));
+        self.words.extend(has_change_events.then(|| AFTER.into()));
         let table = self.tables.entry(written.value).or_insert(Table {
             has_change_events,
             topic,

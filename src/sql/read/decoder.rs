@@ -1,17 +1,19 @@
 //! [`Decoder`]: reads some of a source's columns from its records.
 
 use std::borrow::Cow;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 
+use foldhash::HashMap;
 use klamm_converters::{Converted, EnvelopeSchemas, Fault, text_of};
 use klamm_model::lock;
 use klamm_record::RecordView;
-use klamm_schema::{AvroJson, Framed, RecordPart, Schema};
+use klamm_schema::{AvroJson, Framed, RecordPart, Schema, SchemaIdentifier};
 use klamm_sql_data::Value;
 use klamm_streams::format::FormatError;
 
+use super::layout::Mark;
 use super::writers::{Writer, Writers};
-use super::{Envelopes, Metadata, Schemas, Source, avro, connect, json, protobuf};
+use super::{Envelopes, Layout, Metadata, Schemas, Source, avro, connect, json, protobuf};
 
 /// Turns a topic's records into rows.
 pub struct Decoder {
@@ -23,6 +25,14 @@ pub struct Decoder {
     schemas: Schemas,
     writers: Writers,
     envelopes: Mutex<EnvelopeSchemas>,
+    /// For the events of other layouts, by their schemas and by whether they are later than the source's layout.
+    other_layouts: Mutex<HashMap<(ValueSchema, bool), Arc<Decoder>>>,
+}
+
+#[derive(PartialEq, Eq, Hash)]
+enum ValueSchema {
+    Registered(SchemaIdentifier),
+    InEnvelope(klamm_connect::Schema),
 }
 
 impl Decoder {
@@ -36,6 +46,7 @@ impl Decoder {
             schemas,
             writers: Writers::default(),
             envelopes: Mutex::default(),
+            other_layouts: Mutex::default(),
         }
     }
 
@@ -93,6 +104,11 @@ impl Decoder {
                 .and_then(|json| copied(row, |row| self.read_json(&json, row)))
                 .map_err(FormatError::malformed);
         }
+        if let Some(layout) = &self.source.layout {
+            if let Some(decoder) = self.for_other_layout(layout, record)? {
+                return decoder.read_fields(record, row);
+            }
+        }
         let read = match unframe(RecordPart::Value, record) {
             Some(framed) => {
                 let writer = self
@@ -112,6 +128,51 @@ impl Decoder {
             },
         };
         read.map_err(FormatError::malformed)
+    }
+
+    /// `None` if the event has the source's layout, or no schema.
+    fn for_other_layout(
+        &self,
+        layout: &Layout,
+        record: &RecordView<'_>,
+    ) -> Result<Option<Arc<Decoder>>, FormatError> {
+        let time = Mark::of(record).time();
+        let schema = (time != layout.version).then(|| self.value_schema(record));
+        let Some(schema) = schema.flatten() else {
+            return Ok(None);
+        };
+        let key = (schema, time > layout.version);
+        if let Some(known) = lock(&self.other_layouts).get(&key) {
+            return Ok(Some(known.clone()));
+        }
+        let (mut source, mut written) = (self.source.clone(), Source::default());
+        (source.layout, source.readers) = (None, Vec::new());
+        match &key.0 {
+            ValueSchema::Registered(id) => {
+                // In Protobuf, a connector's value is the first message of its schema.
+                written.add_schema(&*self.schemas.get(*id)?, &[vec![0]].into());
+                // A schema of another layout needn't be compatible, so its events are read as they were written.
+                if let SchemaIdentifier::Id(id) = id {
+                    source.readers.push(*id);
+                }
+            }
+            ValueSchema::InEnvelope(schema) => {
+                written.value.fields = connect::field_of("", schema).kind.into_fields();
+            }
+        }
+        layout.skip_other_types(&mut source.value, &written.value, key.1)?;
+        let decoder = Arc::new(Decoder::new(&source, None, self.schemas.clone()));
+        lock(&self.other_layouts).insert(key, decoder.clone());
+        Ok(Some(decoder))
+    }
+
+    fn value_schema(&self, record: &RecordView<'_>) -> Option<ValueSchema> {
+        if let Some(framed) = unframe(RecordPart::Value, record) {
+            return Some(ValueSchema::Registered(framed.schema));
+        }
+        let text = str::from_utf8(record.value?).ok()?;
+        let (schema, _) = lock(&self.envelopes).open(text)?;
+        schema.ok()?.map(ValueSchema::InEnvelope)
     }
 
     #[inline]

@@ -13,9 +13,10 @@ use klamm_value::json::Lexer;
 
 use super::connect::{self, PAYLOAD};
 use super::decoder::unframe;
+use super::layout::Mark;
 use super::markers::{TABLE_NAMESPACE, is_result};
 use super::shape::{Members, Shape, add_members};
-use super::{Envelopes, FIELDS_MAX, Formats, Schemas, Source, avro, json_schema, protobuf};
+use super::{Envelopes, FIELDS_MAX, Formats, Layout, Schemas, Source, avro, json_schema, protobuf};
 
 /// Binary data can seem to name any number of schemas.
 const SCHEMAS_MAX: usize = 100;
@@ -32,6 +33,8 @@ pub struct Sample {
     payload: Struct,
     has_values: bool,
     has_framed_keys: bool,
+    /// Set for change events: the latest mark, and a sample of the records that have it.
+    newest: Option<(Mark, Box<Sample>)>,
 }
 
 impl Sample {
@@ -43,8 +46,25 @@ impl Sample {
         }
     }
 
+    /// The same for change events, of which only those with the newest [`Layout`] count, if they name it and have schemas.
+    pub fn of_change_events(formats: Formats) -> Sample {
+        Sample {
+            newest: Some((Mark::Missing(i64::MIN), Box::default())),
+            ..Sample::new(formats)
+        }
+    }
+
     /// A malformed record is left for the query to report.
     pub fn add(&mut self, record: &RecordView<'_>) {
+        if let Some((latest, sample)) = self.newest.as_mut().filter(|_| record.value.is_some()) {
+            let mark = Mark::of(record);
+            if mark.time() > latest.time() {
+                (*latest, **sample) = (mark, Sample::new(self.formats));
+            }
+            if mark == *latest && matches!(mark, Mark::Version(_)) {
+                sample.add(record);
+            }
+        }
         self.has_framed_keys |=
             self.formats.key.is_none() && unframe(RecordPart::Key, record).is_some();
         let Some(value) = record.value else { return };
@@ -88,8 +108,18 @@ impl Sample {
             formats: self.formats,
             ..Source::default()
         };
+        if let Some((mark, sample)) = self
+            .newest
+            .take()
+            .filter(|(_, sample)| sample.has_schemas())
+        {
+            (source.layout, self) = (Some(Layout::new(mark.time())), *sample);
+        }
         if !self.has_values || !self.schemas.is_empty() {
-            self.add_latest_schema(&mut source, schemas).await?;
+            // A table that returns to an earlier layout registers no new version.
+            if source.layout.is_none() {
+                self.add_latest_schema(&mut source, schemas).await?;
+            }
             self.add_sampled_schemas(&mut source, schemas)?;
         }
         if self.has_framed_keys || (!self.has_values && source.has_value_schema) {
@@ -107,6 +137,10 @@ impl Sample {
         inferred.retain(|it| source.value.find(&it.name, 0).is_none());
         source.value.fields.extend(inferred);
         Ok(source)
+    }
+
+    fn has_schemas(&self) -> bool {
+        !self.schemas.is_empty() || !self.payload.fields.is_empty()
     }
 
     async fn add_latest_schema(&self, source: &mut Source, schemas: &Schemas) -> Result<()> {

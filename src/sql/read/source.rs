@@ -8,7 +8,7 @@ use klamm_model::TopicId;
 use klamm_sql_data::{Field, Struct, TimeKind, Type};
 use serde::{Deserialize, Serialize};
 
-use super::{Format, Formats};
+use super::{Format, Formats, Layout};
 
 /// A continuous query stores it, so that its columns stay the same.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -39,6 +39,9 @@ pub struct Source {
     /// Set if the topic is a continuous query's result.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub written_by: Option<WrittenBy>,
+    /// Set if the query reads change events with the columns of their table's newest layout.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub layout: Option<Layout>,
 }
 
 /// What is known about the continuous query whose result a topic is.

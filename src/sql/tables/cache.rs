@@ -16,7 +16,7 @@ use klamm_client::{ConsumerConfig, Isolation, StartAt, TopicMetadata};
 use klamm_command::ends::offsets_at;
 use klamm_model::{Offset, Operation, TopicId, lock};
 use klamm_protocol::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};
-use klamm_sql_read::{Formats, Schemas, Source};
+use klamm_sql_read::{Sample, Schemas, Source};
 
 use super::indexed::{Condition, IndexedTable, StoredRecord};
 use super::{Cluster, Reader, Slice};
@@ -132,7 +132,7 @@ impl TableCache {
             Some((source, known)) if *known == schemas => source.clone(),
             _ => {
                 let source = cluster
-                    .sample(topic, Formats::default(), &slices, sample_size)
+                    .sample(topic, Sample::default(), &slices, sample_size)
                     .await?;
                 contents.sampled = Some((source.clone(), schemas));
                 source

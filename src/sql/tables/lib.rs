@@ -14,8 +14,8 @@ use anyhow::{Result, bail};
 use klamm_client::replay::Until;
 use klamm_client::{Client, TopicMetadata};
 use klamm_model::{ErrorCode, Operation, Resource, SQL_PREFIX};
-use klamm_sql_language::{Select, Sources, resolve};
-use klamm_sql_read::{Formats, Sample, Schemas, Source};
+use klamm_sql_language::{Select, Sources, Table, resolve};
+use klamm_sql_read::{Sample, Schemas, Source};
 
 pub use cache::{CachedTable, TableCache};
 pub use reader::{Chunk, Reader, Slice};
@@ -73,7 +73,7 @@ impl Cluster {
             let topic = self.find_topic(&table.topic.value).await?;
             let cache = cache.filter(|_| table.can_be_cached());
             let source = self
-                .add_input(&mut inputs, &topic, table.formats, sample_size, cache)
+                .add_input(&mut inputs, &topic, table, sample_size, cache)
                 .await?;
             inputs
                 .sources
@@ -86,7 +86,7 @@ impl Cluster {
         &self,
         inputs: &mut Inputs,
         topic: &TopicMetadata,
-        formats: Formats,
+        table: &Table,
         sample_size: i64,
         cache: Option<&TableCache>,
     ) -> Result<Source> {
@@ -113,7 +113,7 @@ impl Cluster {
                     .insert(name.clone(), snapshot(&self.client, topic).await?.into());
             }
             let source = self
-                .sample(topic, formats, &inputs.snapshots[&name], sample_size)
+                .sample(topic, table.sample(), &inputs.snapshots[&name], sample_size)
                 .await?;
             // Only the sample shows that it is a continuous table.
             if !cache.is_some_and(|it| source.is_latest && it.add(topic)) {
@@ -182,13 +182,12 @@ impl Cluster {
     pub async fn sample(
         &self,
         topic: &TopicMetadata,
-        formats: Formats,
+        mut sample: Sample,
         slices: &[Slice],
         size: i64,
     ) -> Result<Source> {
         let size = (size / (1 + slices.len() as i64 / FULLY_SAMPLED_PARTITIONS)).max(1);
-        let (mut reader, mut sample) =
-            (Reader::new(&self.client, &topic.name), Sample::new(formats));
+        let mut reader = Reader::new(&self.client, &topic.name);
         for slice in slices {
             let mut rest = slice.clone();
             // The first records, however many offsets they span, and then the last offsets.

@@ -76,6 +76,19 @@ fn columns_follow_their_types_names_and_constraints() {
 
 #[test]
 #[ignore = "needs PostgreSQL, MinIO and klamm-sql"]
+fn a_column_may_get_a_type_that_has_nothing_in_common_with_the_former() {
+    check(
+        Converter::Default,
+        "ALTER TABLE orders ADD weight double precision",
+        &[
+            "ALTER TABLE orders ALTER customer TYPE timestamp USING '2024-05-06 07:08:09',
+           ALTER weight TYPE bigint USING 9007199254740993, ALTER k1 TYPE text",
+        ],
+    );
+}
+
+#[test]
+#[ignore = "needs PostgreSQL, MinIO and klamm-sql"]
 fn rows_that_vanish_without_a_delete_are_deleted() {
     check(
         Converter::Default,

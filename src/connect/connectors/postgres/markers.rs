@@ -1,6 +1,7 @@
 //! The values that have a special meaning in Debezium's records. The source writes them, and the sink recognises them.
 
 use klamm_connect::{ConfigError, Data, Header, Record, Schema, Settings, Text, Type, Value};
+use klamm_value::LAYOUT;
 use md5::{Digest, Md5};
 
 /// `infinity` and `-infinity` as dates.
@@ -40,8 +41,6 @@ pub struct LayoutMark {
 }
 
 impl LayoutMark {
-    const HEADER: &str = "__klamm.layout";
-
     /// Such as `v1767225600000 ["shop.public.orders",[]]`. The letter keeps a header converter from reading it as a number or a list.
     pub fn header(&self) -> Header {
         let text = format!(
@@ -50,7 +49,7 @@ impl LayoutMark {
             serde_json::json!([self.table, self.renamed])
         );
         Header {
-            name: Text::from_static(LayoutMark::HEADER),
+            name: Text::from_static(LAYOUT),
             data: Data::new(&Schema::of(Type::String), text),
         }
     }
@@ -60,7 +59,7 @@ impl LayoutMark {
         let header = record
             .headers
             .iter()
-            .rfind(|header| header.name == LayoutMark::HEADER)?;
+            .rfind(|header| header.name == LAYOUT)?;
         match &header.data.value {
             Value::String(text) => Some(text.clone()),
             Value::Bytes(bytes) => bytes.clone().try_into().ok(),

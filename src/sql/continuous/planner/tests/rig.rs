@@ -15,7 +15,7 @@ use klamm_serdes::RegistryClient;
 use klamm_sql_data::batch_of;
 use klamm_sql_language::{self as language, Kind, Select, Sources, Statement};
 use klamm_sql_output::json_object;
-use klamm_sql_read::{Decoder, Sample, Schemas, Source};
+use klamm_sql_read::{Decoder, Schemas, Source};
 use klamm_sql_topology::{Destination, SchemaIds};
 use klamm_streams::format::{Ignored, Nullable, Raw, Text};
 use klamm_streams::{Config, TestDriver, Topic};
@@ -176,8 +176,7 @@ impl Rig {
     pub async fn sources(&self, select: &Select) -> Result<Sources> {
         let mut sources = Sources::new();
         for (name, table) in &select.uses.tables {
-            let (topic, mut sample) =
-                (table.topic.value.to_lowercase(), Sample::new(table.formats));
+            let (topic, mut sample) = (table.topic.value.to_lowercase(), table.sample());
             self.records(&topic, false)
                 .iter()
                 .flatten()

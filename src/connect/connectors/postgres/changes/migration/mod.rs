@@ -20,7 +20,10 @@ mod tracked;
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
 
-use klamm_connect::{Error, Properties, Record, Result, SetChange, SourceOffsets};
+use klamm_connect::{
+    Data, Error, Header, Properties, Record, Result, Schema, SetChange, SourceOffsets, Text, Type,
+};
+use klamm_value::FORMER_KEY;
 use serde::{Deserialize, Serialize};
 
 use super::events::Events;
@@ -340,6 +343,12 @@ impl Migrations {
             return Ok(());
         };
         record.headers.extend(layouts.header());
+        if form < layouts.form() {
+            record.headers.push(Header {
+                name: Text::from_static(FORMER_KEY),
+                data: Data::new(&Schema::of(Type::Boolean), true),
+            });
+        }
         // Until a copy is complete, an update may be the first event of its key.
         let changes_keys = operation != "u" || tracked.has_work();
         if let Some(key) = (changes_keys || form > 0)
