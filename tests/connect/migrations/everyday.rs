@@ -89,6 +89,16 @@ fn a_column_may_get_a_type_that_has_nothing_in_common_with_the_former() {
 
 #[test]
 #[ignore = "needs PostgreSQL, MinIO and klamm-sql"]
+fn a_key_that_is_spelled_differently_in_its_new_type_leaves_no_row_behind() {
+    check(
+        Converter::Protobuf,
+        "ALTER TABLE orders ALTER k1 TYPE date USING date '2024-05-06' + k1; DELETE FROM orders WHERE day IS NULL",
+        &["ALTER TABLE orders ALTER k1 TYPE text"],
+    );
+}
+
+#[test]
+#[ignore = "needs PostgreSQL, MinIO and klamm-sql"]
 fn rows_that_vanish_without_a_delete_are_deleted() {
     check(
         Converter::Default,

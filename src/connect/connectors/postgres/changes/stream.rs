@@ -9,7 +9,7 @@ use super::incremental::{Chunk, Incremental, signal};
 use super::migration::{self, Copier};
 use super::offset::{Lsn, Offset};
 use super::options::FOREVER;
-use super::pgoutput::{self, Change, Message};
+use super::pgoutput::{self, Change, Message, Relation};
 use super::revision::Revision;
 use super::server::{Server, ticks};
 use super::streamed::Tables;
@@ -203,16 +203,7 @@ impl Stream {
             Message::Commit => events.commit(lsn),
             Message::Origin { name, lsn } => events.position.origin = Some((name.into(), lsn)),
             Message::Relation(relation) => {
-                let oid = relation.oid;
-                self.topics
-                    .check(server, &relation.schema, &relation.name)
-                    .await?;
-                // The table may be new to the publication.
-                if !Revision::of_table(server, oid).await?.is_part_of(offset) {
-                    follow_publication(server, offset).await?;
-                }
-                migration::look_at_relation(server, events, &relation, previous).await?;
-                self.tables.announce(relation);
+                self.announce(server, events, relation, previous).await?
             }
             Message::Change { table, change } => {
                 if events.position.change(lsn, change.kind()) {
@@ -221,6 +212,7 @@ impl Stream {
             }
             Message::Truncate { tables } if events.position.change(lsn, "TRUNCATE") => {
                 for oid in tables {
+                    self.correct_name(server, events, oid).await?;
                     for chunk in touch(&mut self.incremental, &mut self.copier, events, oid) {
                         chunk.is_stale = true;
                     }
@@ -239,6 +231,45 @@ impl Stream {
         Ok(())
     }
 
+    /// `previous` is the table that the stream has described just before.
+    async fn announce(
+        &mut self,
+        server: &mut Server,
+        events: &mut Events,
+        relation: Relation,
+        previous: Option<u32>,
+    ) -> Result<()> {
+        self.topics
+            .check(server, &relation.schema, &relation.name)
+            .await?;
+        // The table may be new to the publication.
+        let offset = &mut events.position.offset;
+        if !Revision::of_table(server, relation.oid)
+            .await?
+            .is_part_of(offset)
+        {
+            follow_publication(server, offset).await?;
+        }
+        migration::look_at_relation(server, events, &relation, previous).await?;
+        self.tables.announce(relation);
+        Ok(())
+    }
+
+    /// Announces the table again if it has been renamed without a word from the server.
+    async fn correct_name(
+        &mut self,
+        server: &mut Server,
+        events: &mut Events,
+        oid: u32,
+    ) -> Result<()> {
+        let (names, commit) = (&events.migrations.names, events.position.commit_lsn());
+        let relation = self.tables.relation(oid);
+        match relation.and_then(|relation| names.correct(relation, commit)) {
+            Some(relation) => Box::pin(self.announce(server, events, relation, None)).await,
+            None => Ok(()),
+        }
+    }
+
     async fn change(
         &mut self,
         server: &mut Server,
@@ -247,6 +278,7 @@ impl Stream {
         oid: u32,
         change: Change,
     ) -> Result<()> {
+        self.correct_name(server, events, oid).await?;
         let Some(streamed) = self.tables.get(server, events, oid).await? else {
             return Ok(());
         };

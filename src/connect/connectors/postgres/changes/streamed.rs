@@ -24,12 +24,20 @@ enum Entry {
     /// It hasn't had a change since. A partition never has any if they come under the name of its table.
     Announced(Relation),
     Captured(Box<Streamed>),
-    Ignored,
+    Ignored(Relation),
 }
 
 impl Tables {
     pub fn announce(&mut self, relation: Relation) {
         self.0.insert(relation.oid, Entry::Announced(relation));
+    }
+
+    /// As it was last announced.
+    pub fn relation(&self, oid: u32) -> Option<&Relation> {
+        Some(match self.0.get(&oid)? {
+            Entry::Announced(relation) | Entry::Ignored(relation) => relation,
+            Entry::Captured(streamed) => &streamed.relation,
+        })
     }
 
     /// The table of a change. `None` if it isn't captured.
@@ -44,13 +52,14 @@ impl Tables {
             .ok_or_else(|| SqlError::malformed("a change of a table that it hasn't described"))?;
         if let Entry::Announced(relation) = entry {
             let streamed = Streamed::describe(server, events, relation.clone()).await?;
-            *entry = streamed
-                .map(Box::new)
-                .map_or(Entry::Ignored, Entry::Captured);
+            *entry = match streamed {
+                Some(streamed) => Entry::Captured(streamed.into()),
+                None => Entry::Ignored(relation.clone()),
+            };
         }
         Ok(match entry {
             Entry::Captured(streamed) => Some(streamed),
-            Entry::Announced(_) | Entry::Ignored => None,
+            Entry::Announced(_) | Entry::Ignored(_) => None,
         })
     }
 }

@@ -277,6 +277,17 @@ impl Table {
         (key.len() == self.key.columns.len()).then_some(cells)
     }
 
+    /// Whether both write these texts as the same values, whatever the width of their integers. A date and a text may not.
+    pub fn writes_key_like(&self, other: &Table, key: &[Text]) -> bool {
+        let mut columns = self.key.columns.iter().zip(&other.key.columns).zip(key);
+        columns.all(|(((_, own), (_, other)), text)| {
+            let values = own.parse(text).zip(other.parse(text));
+            values.is_some_and(|(own, other)| {
+                own == other || own.as_i64().is_some_and(|own| Some(own) == other.as_i64())
+            })
+        })
+    }
+
     /// Whether each value of the row fits its field.
     pub fn can_hold(&self, cells: &[Cell]) -> bool {
         self.value

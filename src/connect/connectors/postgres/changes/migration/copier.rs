@@ -317,7 +317,8 @@ impl Copier {
                     Some(table) => table,
                     None => retired_table(events, index, form)?,
                 };
-                let header = found.contains(&key).then_some(ROW_FOLLOWS);
+                let is_same_row = found.contains(&key) && table.writes_key_like(&chunk.table, &key);
+                let header = is_same_row.then_some(ROW_FOLLOWS);
                 events.delete(retired.insert(table), &key, header)?;
                 renewed.push(key);
             } else if chunk.lookup.missing.remove(&key) {

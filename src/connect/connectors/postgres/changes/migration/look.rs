@@ -68,7 +68,7 @@ pub async fn look_at_relation(
             oid <= migrations.catalog.newest_table && !server.options.captures(&name.0, &name.1)?
         }
     };
-    if !is_known {
+    if !is_known || events.migrations.names.contradict(relation) {
         look_at_all(server, events).await?;
     }
     let migrations = &mut events.migrations;
@@ -108,6 +108,7 @@ pub async fn look_at_all(server: &mut Server, events: &mut Events) -> Result<()>
         let migrations = &mut events.migrations;
         migrations.catalog.newest_table = migrations.catalog.newest_table.max(newest).max(1);
         migrations.digest = digest;
+        migrations.names.update(&tables, Lsn(looked_at));
     }
     let catalog = &mut events.migrations.catalog;
     (catalog.horizon, catalog.looked_at) = (horizon, looked_at);

@@ -13,6 +13,7 @@ mod fingerprint;
 mod keys;
 mod layouts;
 mod look;
+mod names;
 mod plan;
 mod seen;
 mod tracked;
@@ -37,6 +38,7 @@ pub use absence::report_absences;
 pub use copier::Copier;
 use layouts::Difference;
 pub use look::{look_at_all, look_at_relation};
+use names::Names;
 use plan::Plan;
 use tracked::{Duty, Presence, Recopy, Tracked};
 
@@ -66,6 +68,7 @@ pub struct Migrations {
     forgotten: Vec<Properties>,
     /// Changes with the catalog.
     digest: String,
+    pub names: Names,
     /// For the next batch.
     pub key_changes: Vec<SetChange>,
 }
@@ -107,6 +110,7 @@ impl Migrations {
             changed: BTreeSet::new(),
             forgotten: Vec::new(),
             digest: String::new(),
+            names: Names::default(),
             key_changes: Vec::new(),
         }
     }

@@ -247,6 +247,31 @@ async fn a_partition_is_never_missed_as_a_table_of_its_own() {
 
 #[tokio::test]
 #[ignore = "needs PostgreSQL"]
+async fn changes_follow_the_renames_that_the_stream_does_not_announce() {
+    let migrations = [
+        "ALTER TABLE t RENAME TO away; DELETE FROM away; ALTER TABLE away RENAME TO t",
+        "CREATE TABLE staging (LIKE t INCLUDING ALL) PARTITION BY LIST (id);
+         CREATE TABLE rest PARTITION OF staging DEFAULT; INSERT INTO staging VALUES (1);
+         DROP TABLE t; ALTER TABLE staging RENAME TO t",
+        "CREATE SCHEMA green; CREATE TABLE green.t (id int PRIMARY KEY); INSERT INTO green.t VALUES (1);
+         DROP SCHEMA public CASCADE; ALTER SCHEMA green RENAME TO public",
+    ];
+    for migration in migrations {
+        let server = PostgreSql::start();
+        let mut task = with_partitions(&server).await;
+        task.set("table.include.list", "public.t");
+        task.settle(&server).await;
+        server.sql(migration);
+        task.settle(&server).await;
+        task.records.clear();
+        server.sql("INSERT INTO t VALUES (2)");
+        task.settle(&server).await;
+        assert_eq!(task.summary(), ["c 2"], "{migration}");
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn an_unlogged_partition_fails_the_task_until_it_is_logged() {
     let server = PostgreSql::start();
     let mut task = with_partitions(&server).await;
