@@ -30,13 +30,18 @@ impl Cluster {
         let assigned = consumer.assign(topic, partition, StartAt::Beginning);
         assigned.await.unwrap();
         let mut read = Vec::new();
-        let start = Instant::now();
+        // An hour's records may take minutes to come from a bucket.
+        let mut last_progress = Instant::now();
         while consumer.position(topic, partition) < Some(end) {
             let count = read.len();
-            assert!(start.elapsed() < WAIT_MAX, "{count} of {end} were read");
+            assert!(
+                last_progress.elapsed() < WAIT_MAX,
+                "{count} of {end} were read"
+            );
             for batch in &consumer.poll(WAIT_MAX).await.unwrap() {
                 for record in batch.records() {
                     read.push((record.offset.0, record.value.unwrap().to_vec()));
+                    last_progress = Instant::now();
                 }
             }
         }
