@@ -78,6 +78,10 @@ simulate-cluster NODES='1000' PARTITIONS='100000':
 compare-connect:
     benches/write-section.sh docs/reference/performance.md connectors benches/compare-connect.sh
 
+# What an exact copy of PostgreSQL's tables costs, and klamm connect verify; KLAMM_ROWS=100000 for a shorter run
+postgres-copy:
+    benches/write-section.sh docs/reference/performance.md postgres-copy benches/postgres-copy.sh
+
 # klamm-streams beside Kafka Streams, as a table; KLAMM_COMPARE_SCALE=0.3 for a shorter run
 compare-streams:
     benches/write-section.sh docs/reference/performance.md streams benches/compare-streams.sh
