@@ -51,11 +51,12 @@ pub fn canonical(type_name: &str, value: &Value, spelling: Spelling) -> String {
     let canonical = match (type_name.split(['(', ' ']).next().unwrap(), spelling) {
         ("numeric", Spelling::Event) => {
             // With `decimal.handling.mode=string`, only a whole number has no point.
-            let is_text = text.contains('.') || type_name == "numeric" && value.is_string();
+            let is_text =
+                text.contains('.') || type_name == "numeric" && text.parse::<i128>().is_ok();
             (if is_text {
                 Some(text.clone())
             } else {
-                decimal(type_name, value)
+                decimal(value)
             })
             .map(without_last_zeros)
         }
@@ -89,10 +90,11 @@ pub fn canonical(type_name: &str, value: &Value, spelling: Spelling) -> String {
     canonical.unwrap_or(text)
 }
 
-/// A decimal is its digits in base64. Unless its type has a scale, it is a struct that also has the scale.
-fn decimal(type_name: &str, value: &Value) -> Option<String> {
-    let (digits, scale) = match type_name {
-        "numeric" => (&value["value"], value["scale"].as_u64()? as usize),
+/// A decimal is its digits in base64. Unless its type has a scale, it is a struct that also has the scale. A column
+/// may lose its scale without a new event, so the value decides.
+fn decimal(value: &Value) -> Option<String> {
+    let (digits, scale) = match value {
+        Value::Object(_) => (&value["value"], value["scale"].as_u64()? as usize),
         _ => (value, 2),
     };
     let bytes = BASE64_STANDARD.decode(digits.as_str()?).ok()?;
