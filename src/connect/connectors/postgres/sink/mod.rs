@@ -186,7 +186,7 @@ impl PostgresSink {
         }
         let violation = transaction::commit(&mut self.connection).await?;
         if violation.is_none() {
-            self.offsets.committed(positions);
+            self.offsets.committed(positions, !batch.changes.is_empty());
             self.warn_of_missing_rows(outcome.missed);
         }
         Ok(violation.map_or(Attempt::Committed, Attempt::Violated))

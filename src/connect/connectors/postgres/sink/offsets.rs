@@ -29,6 +29,8 @@ pub struct Offsets {
 struct Claim {
     owner: i64,
     next_offset: Option<i64>,
+    /// A position is also stored before the first record, which is no progress.
+    has_progress: bool,
 }
 
 impl Offsets {
@@ -62,7 +64,7 @@ impl Offsets {
     pub fn has_progress(&self, partition: &TopicPartition) -> bool {
         self.claims
             .get(partition)
-            .is_some_and(|claim| claim.next_offset.is_some())
+            .is_some_and(|claim| claim.has_progress)
     }
 
     /// Fences the earlier owners of the partitions, and returns the offsets that they have committed.
@@ -94,7 +96,12 @@ impl Offsets {
         for (partition, row) in partitions.into_iter().zip(rows) {
             let (owner, next_offset) = (row.parse(0)?, row.parse(1).ok());
             positions.extend(next_offset.map(|offset| (partition.clone(), offset)));
-            self.claims.insert(partition, Claim { owner, next_offset });
+            let claim = Claim {
+                owner,
+                next_offset,
+                has_progress: next_offset > Some(0),
+            };
+            self.claims.insert(partition, claim);
         }
         Ok(positions)
     }
@@ -127,10 +134,11 @@ impl Offsets {
     }
 
     /// The transaction of [`Offsets::advance`] has been committed.
-    pub fn committed(&mut self, positions: &Positions) {
+    pub fn committed(&mut self, positions: &Positions, has_rows: bool) {
         for (partition, offset) in positions {
             if let Some(claim) = self.claims.get_mut(partition) {
                 claim.next_offset = Some(*offset);
+                claim.has_progress |= has_rows;
             }
         }
     }
