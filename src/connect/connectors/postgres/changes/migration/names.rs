@@ -40,7 +40,7 @@ impl Names {
         self.other_name(relation).is_some()
     }
 
-    /// The relation with the name that it has in the transaction that commits here, if that is another.
+    /// The relation under the catalog's name, for a transaction that commits at `commit`. `None` if the stream's name stands.
     pub fn correct(&self, relation: &Relation, commit: Lsn) -> Option<Relation> {
         let name = self.other_name(relation)?;
         (name.since <= commit).then(|| Relation {

@@ -5,11 +5,11 @@ use std::fmt;
 /// `Display` completes "the field of a column …".
 #[derive(Clone, Copy)]
 pub enum Loss {
-    /// Of a `timetz`, which is converted to UTC.
+    /// A `timetz` loses its zone, because the time is converted to UTC.
     Zone,
-    /// Of a `varbit`, which becomes a number.
+    /// A `varbit` loses its leading zeros, because the bits become a number.
     LeadingZeros,
-    /// Of an array that doesn't begin at index 1.
+    /// An array that doesn't begin at index 1 loses its bounds.
     Bounds,
 }
 
