@@ -139,8 +139,11 @@ impl ControllerHandle {
 
     /// The metadata, once this node has all that the active controller has now.
     pub async fn current_image(&self) -> Result<Arc<MetadataImage>, Refusal> {
-        let caught_up = timeout(CATCH_UP_TIMEOUT, self.catch_up()).await;
-        let caught_up = caught_up.ok().flatten();
+        // In a task of its own, so that a caller that hangs doesn't keep the others waiting for their turn.
+        let handle = self.clone();
+        let catching_up = timeout(CATCH_UP_TIMEOUT, async move { handle.catch_up().await });
+        let caught_up = tokio::spawn(catching_up).await;
+        let caught_up = caught_up.ok().and_then(Result::ok).flatten();
         caught_up.ok_or_else(|| no_controller("the active controller can't be reached"))?;
         Ok(self.latest_image())
     }
