@@ -45,7 +45,7 @@ fn round(servers: &mut Servers, seed: u64) {
         pipeline.await_equal_copies();
     }
     if converter != Converter::Protobuf {
-        println!("{}", pipeline.verify(&[]).stdout());
+        println!("{}", pipeline.verify_when_comparable().stdout());
     }
     pipeline.finish();
 }

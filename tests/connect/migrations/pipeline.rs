@@ -389,6 +389,20 @@ impl<'a> Pipeline<'a> {
         Ended(command.args(options).stdin(Stdio::null()).output().unwrap())
     }
 
+    /// Copies can look equal while a key's new type is still on its way, for instance when 1 becomes '1'.
+    pub fn verify_when_comparable(&self) -> Ended {
+        let deadline = Instant::now() + WAIT_MAX;
+        loop {
+            let ended = self.verify(&[]);
+            let report = ended.stderr() + &String::from_utf8_lossy(&ended.0.stdout);
+            if !report.contains("give the copy's key the same type") || Instant::now() >= deadline {
+                return ended;
+            }
+            self.follow_remedies();
+            std::thread::sleep(COMPARISON_INTERVAL);
+        }
+    }
+
     /// Removes the connectors, the slot and the tables.
     pub fn finish(self) {
         for name in self.names() {
