@@ -104,7 +104,8 @@ impl Points {
         // The last of the old points stays, since it has what was removed before the next point.
         let dated = kept.ids.iter().filter(|id| id.at <= view.now.wall);
         let oldest = dated.take_while(is_old).last();
-        let oldest = oldest.or(kept.ids.first())?;
+        // The list may lack the points of another controller, so a young point becomes the oldest only at the start.
+        let oldest = oldest.or(kept.ids.first().filter(|_| state.oldest == 0))?;
         (oldest.version > state.oldest).then_some(Work::ExpirePoints(*oldest))
     }
 
@@ -162,7 +163,10 @@ impl Points {
         }
         if let Some((kept, point)) = self.kept.as_mut().zip(point) {
             kept.ids.retain(|id| *id < point.id);
-            kept.ids.push(point.id);
+            // Only a new listing shows which point is the first: another controller may have committed an earlier one.
+            if !kept.ids.is_empty() {
+                kept.ids.push(point.id);
+            }
             kept.latest = Some(point);
         }
     }
