@@ -135,10 +135,10 @@ fn each_type_passes_each_converter_a_query_and_the_sink() {
 
 #[test]
 #[ignore = "needs PostgreSQL, and `cargo build -p klamm-sql`"]
-fn a_query_of_change_events_never_misreads_a_column_that_gets_another_type() {
+fn a_query_of_change_events_never_misreads_a_column_that_gets_another_type_or_name() {
     let (server, database) = (Server::start(), PostgreSql::start());
     database.sql(
-        "CREATE TABLE t (id int PRIMARY KEY, at text, ratio float8);
+        "CREATE TABLE t (id int PRIMARY KEY, at text, ratio float8, note text);
          INSERT INTO t VALUES (1, 'soon', 0.5)",
     );
     let writers = Vec::from_iter(writers().into_iter().filter(|(name, _)| *name != "texts"));
@@ -157,19 +157,25 @@ fn a_query_of_change_events_never_misreads_a_column_that_gets_another_type() {
         server.klamm(&arguments, "").stdout();
         create("ids", "id", name);
         create("earlier", "id, at", name);
+        create("notes", "id, note", name);
     }
     let _worker = server.worker("state");
     database.sql(
         "ALTER TABLE t ALTER at TYPE date USING '2026-07-01',
              ALTER ratio TYPE bigint USING 9007199254740993;
+         ALTER TABLE t RENAME note TO remark;
          INSERT INTO t VALUES (2)",
     );
 
     let rows = ["1,2026-07-01,9007199254740993", "2,,"];
     for (name, _) in writers {
-        let status =
-            server.await_status(json!({"name": format!("earlier_{name}"), "state": "failed"}));
-        assert_mentions(&status["error"].to_string(), &["at", "from TEXT to DATE"]);
+        for (query, cause) in [
+            ("earlier", "at has changed from TEXT to DATE"),
+            ("notes", "note has been renamed or dropped"),
+        ] {
+            let failed = json!({"name": format!("{query}_{name}"), "state": "failed"});
+            assert_mentions(&server.await_status(failed)["error"].to_string(), &[cause]);
+        }
         server.await_rows(
             &format!("SELECT id FROM ids_{name} ORDER BY id"),
             &["1", "2"],

@@ -72,7 +72,7 @@ impl Layout {
     }
 
     /// Makes `read` skip the columns that have another type in events like `written`. A later layout is refused if the
-    /// query uses such a column, since no row with the query's type will follow.
+    /// query uses such a column or a missing column, since no value for the query will follow.
     pub(crate) fn skip_other_types(
         &self,
         read: &mut Struct,
@@ -83,17 +83,21 @@ impl Layout {
         let Some(row) = after.and_then(|after| after.kind.inner_struct()) else {
             return Ok(());
         };
-        for Field { name, kind, .. } in row_of(written) {
+        let written = row_of(written);
+        let is_missing = |name: &&String| written.iter().all(|field| field.name != **name);
+        let missing = self.used.iter().find(is_missing);
+        if let Some(name) = missing.filter(|_| is_later && !written.is_empty()) {
+            return Err(outdated(name, "has been renamed or dropped"));
+        }
+        for Field { name, kind, .. } in written {
             let differs =
                 |column: &&Field| column.name == name && column.kind.to_arrow() != kind.to_arrow();
             let Some(column) = self.columns.iter().find(differs) else {
                 continue;
             };
             if is_later && self.used.contains(&name) {
-                return Err(FormatError::malformed(format!(
-                    "the column {name} has changed from {} to {kind} since the query began: run or create the query again",
-                    column.kind
-                )));
+                let change = format!("has changed from {} to {kind}", column.kind);
+                return Err(outdated(&name, &change));
             }
             // No member of a record belongs to a field without a name.
             let fields = row.fields.iter_mut().filter(|field| field.has_name(&name));
@@ -101,6 +105,12 @@ impl Layout {
         }
         Ok(())
     }
+}
+
+fn outdated(column: &str, change: &str) -> FormatError {
+    FormatError::malformed(format!(
+        "the column {column} {change} since the query began: run or create the query again"
+    ))
 }
 
 fn row_of(event: &Struct) -> Vec<Field> {
