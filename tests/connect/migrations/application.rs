@@ -153,7 +153,8 @@ impl Application {
         let columns = columns(database, table);
         let statements = match self.rng.below(20) {
             0..=8 => self.change_of_rows(table, &columns),
-            9..=13 => self.change_of_columns(&columns),
+            9..=12 => self.change_of_columns(&columns),
+            13 => self.rename_and_change(&columns),
             14 => self.change_of_key(&columns),
             15 | 16 => self.rng.pick(&HARMLESS).unwrap().into(),
             _ => self.rng.pick(&WITHOUT_EVENTS).unwrap().into(),
@@ -235,14 +236,26 @@ impl Application {
         format!("ALTER TABLE {{t}} {change}")
     }
 
+    /// The source sees both at once, since they are in one transaction.
+    fn rename_and_change(&mut self, columns: &[Column]) -> String {
+        let (mut column, new_name) = (self.other_column(columns), format!("c{}", self.next()));
+        let rename = format!("ALTER TABLE {{t}} RENAME {} TO {new_name}", column.name);
+        column.name = new_name;
+        format!("{rename}; {}", self.change_of_columns(&[column]))
+    }
+
     fn change_of_key(&mut self, columns: &[Column]) -> String {
         let keys = Vec::from_iter(columns.iter().filter(|column| column.is_key()));
         let Column { type_name, .. } = keys[0];
-        match self.rng.below(5) {
+        match self.rng.below(6) {
             0 => "ALTER TABLE {t} RENAME {k} TO k{n}".into(),
             1 => format!("ALTER TABLE {{t}} ALTER {{k}} TYPE {type_name} USING {{k}} + 3"),
             2 => "ALTER TABLE {t} ALTER {k} TYPE text".into(),
             3 => "ALTER TABLE {t} ALTER {k} TYPE bigint".into(),
+            4 => format!(
+                "ALTER TABLE {{t}} RENAME {{k}} TO k{{n}}; ALTER TABLE {{t}} ALTER k{{n}} TYPE {}",
+                ["bigint", "text"][self.rng.below(2)]
+            ),
             _ => {
                 let renames = keys.iter().map(|key| {
                     format!("ALTER TABLE {{t}} RENAME {} TO c{};", key.name, self.next())

@@ -99,6 +99,17 @@ fn a_key_that_is_spelled_differently_in_its_new_type_leaves_no_row_behind() {
 
 #[test]
 #[ignore = "needs PostgreSQL, MinIO and klamm-sql"]
+fn a_column_may_get_a_new_name_and_a_new_type_at_once() {
+    check(
+        Converter::Default,
+        "ALTER TABLE orders ADD weight numeric DEFAULT 1.5",
+        &["ALTER TABLE orders RENAME weight TO size;
+           ALTER TABLE orders ALTER size TYPE text USING 'large'"],
+    );
+}
+
+#[test]
+#[ignore = "needs PostgreSQL, MinIO and klamm-sql"]
 fn rows_that_vanish_without_a_delete_are_deleted() {
     check(
         Converter::Default,

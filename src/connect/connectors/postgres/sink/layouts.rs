@@ -213,6 +213,7 @@ impl Stored {
             .others
             .retain(|(column, _)| table.columns.contains_key(column));
         let alter = |change: String| format!("ALTER TABLE {name} {change}");
+        let mut new_names = Vec::new();
         for (old, new) in mark.renamed.iter().filter(|_| !self.is_shared) {
             let (old, new) = (naming.name(old)?, naming.name(new)?);
             let is_free =
@@ -221,6 +222,7 @@ impl Stored {
             if let Some((column, _)) = columns.find(|(column, _)| column == old.as_str() && is_free)
             {
                 *column = new.as_str().into();
+                new_names.push(column.clone());
                 statements.push(alter(format!("RENAME {old} TO {new}")));
             }
         }
@@ -245,10 +247,8 @@ impl Stored {
                     .map(|key| alter(format!("DROP CONSTRAINT {}", identifier(key)))),
             );
         }
-        for (column, old_type) in layout
-            .columns()
-            .filter(|(column, _)| table.columns.contains_key(column))
-        {
+        let exists = |column| table.columns.contains_key(column) || new_names.contains(column);
+        for (column, old_type) in layout.columns().filter(|(column, _)| exists(column)) {
             let is_key = keeps_key && next.key.iter().any(|(key, _)| key == column);
             let (next_type, column) = (next.type_of(column), identifier(column));
             statements.extend(match next_type {
