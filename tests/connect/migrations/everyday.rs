@@ -108,6 +108,17 @@ fn a_column_may_get_a_new_name_and_a_new_type_at_once() {
     );
 }
 
+/// The source can't tell whether the deletes came before or after the key's new index, so it fails with a remedy.
+#[test]
+#[ignore = "needs PostgreSQL, MinIO and klamm-sql"]
+fn a_key_that_is_in_doubt_has_a_remedy_that_keeps_the_copies_equal() {
+    check(
+        Converter::Default,
+        "ALTER TABLE orders DROP CONSTRAINT orders_pkey, ADD PRIMARY KEY (k1) DEFERRABLE, REPLICA IDENTITY FULL",
+        &["UPDATE orders SET k1 = k1 + 1; ALTER TABLE orders ALTER k1 TYPE integer USING k1 + 3"],
+    );
+}
+
 #[test]
 #[ignore = "needs PostgreSQL, MinIO and klamm-sql"]
 fn rows_that_vanish_without_a_delete_are_deleted() {

@@ -376,6 +376,8 @@ impl<'a> Pipeline<'a> {
                 .output()
                 .unwrap();
             assert!(output.status.success(), "{output:?}");
+        } else if message.contains("set klamm.exact=true") {
+            self.set("source", "klamm.exact", "true");
         } else {
             panic!("no remedy keeps the copies equal: {message}");
         }

@@ -139,19 +139,23 @@ impl Doubt {
             _ => Some("u"),
         };
         let name = &table.full_name;
+        let alternative = match events.migrations.is_copied(&table.definition) {
+            true => ", or set klamm.exact=true to copy the table again",
+            false => "",
+        };
         match self {
             _ if operation.is_some_and(|it| events.options.skips(it)) => Ok(false),
             Doubt::Missing(column) => {
                 let problem = format!(
                     "the log lacks the key column {column} of {name}, which is generated or newer than a change: name \
-                     other columns in message.key.columns"
+                     other columns in message.key.columns{alternative}"
                 );
                 events.tolerate(&problem, "skips the row").map(|()| false)
             }
             Doubt::Added if matches!(operation, None | Some("d")) => {
                 let problem = format!(
                     "a delete from {name} may be older than its key, which another row may then have: name columns that \
-                     have told its rows apart all along in message.key.columns until the task has caught up"
+                     have told its rows apart all along in message.key.columns until the task has caught up{alternative}"
                 );
                 events
                     .tolerate(&problem, "uses the current key")
@@ -160,7 +164,7 @@ impl Doubt {
             Doubt::Dropped if matches!(operation, None | Some("c")) => {
                 let problem = format!(
                     "a row may have been added to {name} after its key was dropped, and then share it with another: name \
-                     columns that have told its rows apart all along in message.key.columns until the task has caught up"
+                     columns that have told its rows apart all along in message.key.columns until the task has caught up{alternative}"
                 );
                 events
                     .tolerate(&problem, "uses the dropped key")
