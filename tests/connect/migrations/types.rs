@@ -65,7 +65,7 @@ pub fn canonical(type_name: &str, value: &Value, spelling: Spelling) -> String {
         ("date", _) => {
             let midnight = value
                 .as_i64()
-                .and_then(|days| at_micros(days * 86_400_000_000));
+                .and_then(|days| at_micros(days.checked_mul(86_400_000_000)?));
             let day = midnight.unwrap_or(text.clone());
             Some(
                 day.trim_end_matches("T00:00:00Z")
