@@ -3,7 +3,7 @@
 //! returns the member epoch as the generation. SyncGroup returns the assignment. The answer to Heartbeat makes a member
 //! rejoin when there is a change for it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -19,7 +19,7 @@ use super::group::{Outcome, Pace, Wait};
 use super::heartbeat::{advance, update};
 use super::membership::{has_room, remove, replace};
 use super::reconcile::Owned;
-use super::settings::Timing;
+use super::settings::{Timing, WAITING_MAX};
 use super::stored::{ClassicMember, MemberMetadata, MemberState};
 use super::{ConsumerMember, ConsumerState, Partitions};
 use crate::metadata::MetadataImage;
@@ -33,7 +33,13 @@ pub(super) fn session_ms(member: &ConsumerMember, timing: Timing) -> i64 {
     ms.into()
 }
 
-pub(super) fn join(draft: &mut Draft, moment: Moment<'_>, request: &JoinRequest) -> Outcome {
+/// `invited` has the ids that were given out with MEMBER_ID_REQUIRED.
+pub(super) fn join(
+    draft: &mut Draft,
+    moment: Moment<'_>,
+    request: &JoinRequest,
+    invited: &VecDeque<MemberId>,
+) -> Outcome {
     let refused = |refusal: Refusal| {
         let answer = JoinAnswer::refused(refusal.code, request.member.clone());
         Outcome::Refused(Answer::Join(answer))
@@ -60,6 +66,11 @@ pub(super) fn join(draft: &mut Draft, moment: Moment<'_>, request: &JoinRequest)
         return refused(code.into());
     }
     let owned = ids_of(&sent, moment.image);
+    // A removed member must learn that it has lost its partitions, or it would commit offsets over their new owner's.
+    let is_known = is_new || draft.state().member(id.as_str()).is_some() || invited.contains(&id);
+    if !is_known && !owned.is_empty() {
+        return refused(ErrorCode::UnknownMemberId.into());
+    }
     if let Err(refusal) = update(draft, moment, &id, metadata(request, &sent)) {
         return refused(refusal);
     }
@@ -79,6 +90,18 @@ pub(super) fn join(draft: &mut Draft, moment: Moment<'_>, request: &JoinRequest)
         Pace::Within(id.clone(), Wait::Sync, request.rebalance_ms().into()),
     ];
     Outcome::Decided(Answer::Join(answer), paces)
+}
+
+/// Remembers an id from the answer that gives it out until its member has joined.
+pub(super) fn note_invitation(invited: &mut VecDeque<MemberId>, outcome: &Outcome) {
+    match outcome {
+        Outcome::Refused(Answer::Join(answer)) if answer.error == ErrorCode::MemberIdRequired => {
+            invited.push_front(answer.member.clone());
+            invited.truncate(WAITING_MAX);
+        }
+        Outcome::Decided(Answer::Join(answer), _) => invited.retain(|id| *id != answer.member),
+        _ => {}
+    }
 }
 
 /// Whether there is a protocol that this member and all other classic members support.

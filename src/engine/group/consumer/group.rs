@@ -67,6 +67,8 @@ pub(in super::super) struct ConsumerGroup<T> {
     /// The cluster metadata that the group was last checked against.
     seen: Option<Arc<MetadataImage>>,
     viewers: Viewers,
+    /// The latest ids that were given to clients of the classic protocol, which have yet to join with them.
+    invited: VecDeque<MemberId>,
     pub(super) streams: streams::Transient,
 }
 
@@ -107,6 +109,7 @@ impl<T> ConsumerGroup<T> {
             deadlines: BTreeMap::new(),
             seen: None,
             viewers: Viewers::new(),
+            invited: VecDeque::new(),
             streams: Default::default(),
         }
     }
@@ -307,7 +310,7 @@ impl<T> ConsumerGroup<T> {
             Request::Join(_) if self.protocol == GroupProtocol::Streams => {
                 Outcome::Refused(request.refused(ErrorCode::InconsistentGroupProtocol.into()))
             }
-            Request::Join(request) => classic_members::join(draft, moment, request),
+            Request::Join(request) => classic_members::join(draft, moment, request, &self.invited),
             Request::Sync(request) => classic_members::sync(draft, moment, request),
             Request::Heartbeat(request) => classic_members::heartbeat(draft, moment, request),
             Request::Leave(request) => classic_members::leave(draft, moment, request),
@@ -320,6 +323,7 @@ impl<T> ConsumerGroup<T> {
             downgrade_if_due(draft, moment, before.state(), context.settings.max_size);
         }
         self.streams = transient;
+        classic_members::note_invitation(&mut self.invited, &outcome);
         match outcome {
             Outcome::Refused(answer) => {
                 draft.take_back(before);
