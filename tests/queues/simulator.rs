@@ -1,5 +1,7 @@
-//! Leaders of one share-partition and their coordinator, with late and repeated writes, failovers, compaction and clock jumps.
-//! Deposed leaders keep running until they are fenced.
+//! Leaders of one share-partition and their coordinator, with late and repeated writes, failovers, compaction, changed configs and
+//! clock jumps. Deposed leaders keep running until they are fenced.
+
+mod leader;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::num::NonZeroU64;
@@ -7,11 +9,13 @@ use std::num::NonZeroU64;
 use klamm::engine::coordinator::{Core, Effect, Record};
 use klamm::engine::metadata::{MetadataImage, ShareConfig};
 use klamm::engine::share::*;
-use klamm::model::queue::AcknowledgeType::*;
-use klamm::model::{ErrorCode, LeaderEpoch, Now, Offset, PartitionId, Timestamp, TopicId};
+use klamm::model::{
+    ErrorCode, Isolation, LeaderEpoch, Now, Offset, PartitionId, Timestamp, TopicId, Uptime,
+};
 use klamm_harness::env_number;
 use klamm_harness::planted::assert_found;
 use klamm_harness::rng::Rng;
+use leader::Leader;
 
 const PARTITION: PartitionId = PartitionId {
     topic_id: TopicId::NONE,
@@ -41,24 +45,21 @@ enum Fault {
     IgnoresLockLimit,
     IgnoresPendingLimit,
     KeepsDeadLetters,
-}
-
-struct Leader {
-    core: SharePartition,
-    fence: Fence,
-    sequence: i32,
-    /// By offset: the holder, and the end of its lock.
-    held: BTreeMap<i64, (Holder, i64)>,
-    /// Accepted or rejected since the last write began.
-    unconfirmed: Vec<i64>,
-    writing: Option<(Vec<Span>, Vec<i64>)>,
+    IgnoresOwnLease,
+    IgnoresPredecessorsLease,
+    TrustsNewSessions,
+    IgnoresNewRules,
+    RestartsWithoutDraining,
 }
 
 struct World {
     rng: Rng,
     fault: Option<Fault>,
     now: Now,
+    /// Orders events within a millisecond.
+    step: u32,
     config: ShareConfig,
+    rules: ScanRules,
     records: Vec<Scanned>,
     shard: StateShard<()>,
     /// The last value of each key.
@@ -66,8 +67,10 @@ struct World {
     /// The current one is the last.
     leaders: Vec<Leader>,
     sent: Vec<Operation>,
+    delivered: BTreeSet<i64>,
     accepted: BTreeSet<i64>,
-    confirmed: BTreeSet<i64>,
+    /// By offset, the step in which a member was first told that it is finished.
+    confirmed: BTreeMap<i64, u32>,
     dead: BTreeSet<i64>,
     /// The deliveries of each offset, after the last write.
     stored_counts: Vec<u8>,
@@ -110,14 +113,21 @@ impl World {
             rng,
             fault,
             now: Now::at(0),
+            step: 0,
             config,
+            rules: ScanRules {
+                isolation: Isolation::ReadCommitted,
+                reads_delays: true,
+                reads_keys: true,
+            },
             records,
             shard: StateShard::default(),
             compacted: BTreeMap::new(),
             leaders: Vec::new(),
             sent: Vec::new(),
+            delivered: BTreeSet::new(),
             accepted: BTreeSet::new(),
-            confirmed: BTreeSet::new(),
+            confirmed: BTreeMap::new(),
             dead: BTreeSet::new(),
             stored_counts: vec![0; END as usize],
         }
@@ -127,19 +137,19 @@ impl World {
         self.ask(Operation::Initialize(vec![(PARTITION.topic_id, 1)]))
             .unwrap();
         self.elect();
-        for _ in 0..20_000 {
-            self.now = self.now + self.rng.below(50) as i64;
-            let leader = self.rng.below(self.leaders.len());
-            match self.rng.below(100) {
+        while self.step < 100_000 {
+            self.step += 1;
+            // Often several events fit into a lease.
+            if self.rng.one_in(40) {
+                self.now = self.now + self.rng.below(600) as i64;
+            }
+            match self.rng.below(400) {
                 0 => self.elect(),
                 1 => self.reload()?,
                 2 => self.now.wall.0 += self.rng.below(2_000) as i64 - 1_000,
                 3 => self.repeat_old_write()?,
-                4..10 if self.fault == Some(Fault::KeepsDeadLetters) => {}
-                4..10 => self.write_dead_letters(leader),
-                10..40 => self.fetch(leader)?,
-                40..70 => self.acknowledge(leader)?,
-                _ => self.write(leader)?,
+                4 if self.rng.one_in(5) => self.rules.reads_delays ^= true,
+                _ => self.step_a_leader()?,
             }
             if self.summary().start == Offset(END) {
                 return require(
@@ -214,14 +224,22 @@ impl World {
             Some(Fault::IgnoresPendingLimit) => config.pending_max = END,
             _ => {}
         }
-        self.leaders.push(Leader {
-            core: SharePartition::new(config, summary.start, spans),
-            fence: summary.fence,
-            sequence: 0,
-            held: BTreeMap::new(),
-            unconfirmed: Vec::new(),
-            writing: None,
-        });
+        let now = self.now.uptime;
+        let lease = match self.fault {
+            Some(Fault::IgnoresOwnLease) => Lease::after_claim(Uptime::NEVER, now),
+            Some(Fault::IgnoresPredecessorsLease) => Lease::after_claim(now, Uptime::MIN),
+            _ => Lease::after_claim(now, now),
+        };
+        let records = SharePartition::new(config, summary.start, spans);
+        let core = Delivery::new(
+            records,
+            self.rules,
+            Writer::new(now, PARTITION, summary.fence, lease),
+        );
+        if let Some(deposed) = self.leaders.last_mut() {
+            deposed.deposed.get_or_insert(self.step);
+        }
+        self.leaders.push(Leader::new(core, self.rules));
     }
 
     fn reload(&mut self) -> Check {
@@ -244,196 +262,6 @@ impl World {
         require(self.stored() == before, "an old write takes effect")
     }
 
-    fn fetch(&mut self, index: usize) -> Check {
-        let ((summary, spans), fault, now) = (self.stored(), self.fault, self.now);
-        let is_finished = |offset| {
-            offset < summary.start
-                || spans
-                    .at(offset)
-                    .is_some_and(|it| it.state == RecordState::Finished)
-        };
-        let leader = &mut self.leaders[index];
-        if fault == Some(Fault::LosesLocks) {
-            leader.core = SharePartition::new(self.config.clone(), summary.start, spans.clone());
-        }
-        let stable = if now.uptime.0 < DECIDED_AT_MS {
-            UNDECIDED
-        } else {
-            Offset(END)
-        };
-        let end = if fault == Some(Fault::ReadsUndecidedRecords) {
-            Offset(END)
-        } else {
-            stable
-        };
-        let unscanned = leader.core.first_unscanned();
-        let next = self
-            .records
-            .partition_point(|it| it.offsets.end <= unscanned);
-        let found = self.records[next..]
-            .iter()
-            .skip((fault == Some(Fault::SkipsRecords)).into())
-            .take_while(|it| it.offsets.end <= end)
-            .map(|it| Scanned {
-                offsets: it.offsets.clone(),
-                is_hidden: it.is_hidden && fault != Some(Fault::ShowsHiddenRecords),
-                due: it.due.filter(|_| fault != Some(Fault::IgnoresDelays)),
-                key: it.key.filter(|_| fault != Some(Fault::IgnoresKeys)),
-            });
-        leader.core.scan(found, end);
-        // Counting is slow.
-        if self.rng.one_in(20) {
-            let scanned = visible(&self.records)
-                .map(Offset)
-                .take_while(|it| *it < unscanned);
-            let pending = scanned.filter(|it| !is_finished(*it)).count() as i64;
-            require(
-                pending <= self.config.pending_max,
-                "too many records are pending",
-            )?;
-        }
-        leader.core.expire(now);
-        let holder = Holder {
-            session: self.rng.below(3) as u64,
-            member: "m".into(),
-        };
-        let mut wanted = Wanted {
-            records_max: 1 + self.rng.below(40) as i64,
-            rounds_up: false,
-            acquired: 0,
-        };
-        while let Some(Acquired {
-            offsets,
-            deliveries,
-        }) = leader.core.acquire(now, &holder, &mut wanted)
-        {
-            let earlier = self
-                .records
-                .partition_point(|it| it.offsets.end <= offsets.start);
-            let Scanned {
-                is_hidden,
-                due,
-                key,
-                ..
-            } = self.records[earlier];
-            require(!is_hidden, "a marker or an aborted record comes")?;
-            require(offsets.end <= stable, "an undecided record comes")?;
-            require(
-                deliveries > 1 || due <= Some(now.wall),
-                "a record comes early",
-            )?;
-            require(
-                deliveries <= self.config.delivery_limit,
-                "a record comes too often",
-            )?;
-            require(
-                leader.core.locked().0 <= self.config.locks_max,
-                "too many records are locked",
-            )?;
-            require(
-                key.is_none()
-                    || self.records[..earlier]
-                        .iter()
-                        .all(|it| it.key != key || it.is_hidden || is_finished(it.offsets.start)),
-                "a key is out of order",
-            )?;
-            for offset in offsets.start.0..offsets.end.0 {
-                let other = leader
-                    .held
-                    .insert(offset, (holder.clone(), now.uptime.0 + self.config.lock_ms));
-                require(
-                    other.is_none_or(|it| it.1 <= now.uptime.0),
-                    "two members hold a record",
-                )?;
-                require(
-                    leader.fence != summary.fence || !self.confirmed.contains(&offset),
-                    "a confirmed record comes again",
-                )?;
-            }
-        }
-        Ok(())
-    }
-
-    fn acknowledge(&mut self, index: usize) -> Check {
-        let leader = &mut self.leaders[index];
-        for (offset, (holder, until)) in leader.held.clone() {
-            let Some(kind) = [Accept, Accept, Release, Reject]
-                .get(self.rng.below(9))
-                .copied()
-            else {
-                continue;
-            };
-            leader.held.remove(&offset);
-            let outcome = leader.core.acknowledge(
-                self.now,
-                &holder,
-                &[(Offset(offset)..Offset(offset + 1), kind)],
-            );
-            require(
-                outcome.is_ok() || until <= self.now.uptime.0,
-                "a holder is refused",
-            )?;
-            self.accepted
-                .extend((outcome.is_ok() && kind == Accept).then_some(offset));
-            leader
-                .unconfirmed
-                .extend((outcome.is_ok() && kind != Release).then_some(offset));
-        }
-        if self.fault == Some(Fault::ConfirmsEarly) {
-            self.confirmed.extend(&leader.unconfirmed);
-        }
-        Ok(())
-    }
-
-    fn write(&mut self, index: usize) -> Check {
-        let (current, leader) = (self.summary().fence, &mut self.leaders[index]);
-        let Some((mut changes, confirmed)) = leader.writing.take() else {
-            leader.sequence += i32::from(leader.core.has_changes());
-            leader.writing = Some((
-                leader.core.begin_write(),
-                std::mem::take(&mut leader.unconfirmed),
-            ));
-            return Ok(());
-        };
-        let fence = if self.fault == Some(Fault::IgnoresFence) {
-            current
-        } else {
-            leader.fence
-        };
-        for change in &mut changes {
-            match (&mut change.state, self.fault) {
-                (RecordState::Available(count @ 2, _), Some(Fault::ForgetsDeliveries)) => {
-                    *count = 0
-                }
-                (RecordState::Available(count, _), Some(Fault::CountsDeliveriesTwice)) => {
-                    *count *= 2
-                }
-                _ => {}
-            }
-        }
-        let changed = Vec::from_iter(
-            changes
-                .iter()
-                .filter(|it| it.state != RecordState::Finished)
-                .flat_map(|it| it.offsets.start.0..it.offsets.end.0),
-        );
-        let write = Operation::Write(PARTITION, fence, leader.sequence, changes);
-        self.sent.push(write.clone());
-        let Ok(Answer::Stored(_, start)) = self.ask(write) else {
-            return require(
-                self.leaders.remove(index).fence != current,
-                "the current leader is fenced",
-            );
-        };
-        self.leaders[index].core.written(start);
-        self.confirmed.extend(confirmed);
-        require(
-            self.leaders[index].fence == current,
-            "an old write takes effect",
-        )?;
-        self.check_delivery_counts(changed)
-    }
-
     fn check_delivery_counts(&mut self, offsets: Vec<i64>) -> Check {
         if offsets.is_empty() {
             return Ok(());
@@ -454,17 +282,6 @@ impl World {
         }
         Ok(())
     }
-
-    fn write_dead_letters(&mut self, index: usize) {
-        let core = &mut self.leaders[index].core;
-        if self.fault != Some(Fault::DropsDeadLetters) {
-            self.dead.extend(
-                core.dead_letters()
-                    .flat_map(|it| it.offsets.start.0..it.offsets.end.0),
-            );
-        }
-        core.dead_letters_written(core.dead_letters().count());
-    }
 }
 
 #[test]
@@ -481,11 +298,11 @@ fn each_planted_fault_is_found() {
         (Fault::ConfirmsEarly, "a confirmed record comes again", 2),
         (Fault::IgnoresFence, "an old write takes effect", 2),
         (Fault::DropsDeadLetters, "a record is lost", 2),
-        (Fault::SkipsRecords, "a record is lost", 0),
+        (Fault::SkipsRecords, "a record is lost", 36),
         (Fault::IgnoresDelays, "a record comes early", 2),
         (Fault::IgnoresKeys, "a key is out of order", 1),
         (Fault::LosesPages, "replay gives another state", 6),
-        (Fault::LosesLocks, "two members hold a record", 2),
+        (Fault::LosesLocks, "two members hold a record", 1),
         (Fault::ForgetsDeliveries, "a stored count falls", 2),
         (
             Fault::CountsDeliveriesTwice,
@@ -506,6 +323,23 @@ fn each_planted_fault_is_found() {
             2,
         ),
         (Fault::KeepsDeadLetters, "a record never finishes", 2),
+        (Fault::IgnoresOwnLease, "a confirmed record comes again", 0),
+        (
+            Fault::IgnoresPredecessorsLease,
+            "a confirmed record comes again",
+            6,
+        ),
+        (
+            Fault::TrustsNewSessions,
+            "a fenced leader serves a new session",
+            0,
+        ),
+        (Fault::IgnoresNewRules, "a record comes under old rules", 2),
+        (
+            Fault::RestartsWithoutDraining,
+            "a restart ends locks early",
+            0,
+        ),
     ];
     let pinned = planted.map(|(fault, violation, seed)| ((fault, violation), seed));
     assert_found(&pinned, |seed, planted| {

@@ -1,6 +1,5 @@
 //! The actor of one share-partition, for at most one leader epoch.
 
-use std::collections::VecDeque;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,18 +8,17 @@ use actix::{
     Actor, ActorContext, ActorFutureExt, AsyncContext, Context, Handler, Message, WrapFuture,
 };
 use tokio::sync::oneshot;
-use tokio::time::Instant;
 
-use super::delivery::Delivery;
+use super::delivery::{Core, Ending, Serving};
 use super::demand::Order;
-use super::lease::Lease;
 use super::{Key, Shares, no_locks};
 use crate::handle::Handle;
 use crate::partition::PartitionHandle;
 use crate::status::{ActorStatus, Kind, NoGauges, Registration};
 use crate::tier::TieredLog;
-use klamm_engine::share::{Acknowledgements, Holder};
-use klamm_model::{LeaderEpoch, Offset, Refusal, Uptime, lock};
+use klamm_engine::metadata::{MetadataImage, ShareConfig};
+use klamm_engine::share::{Acknowledgements, Familiarity, Holder, ScanRules};
+use klamm_model::{LeaderEpoch, Now, Offset, Refusal, Uptime, lock};
 use klamm_protocol::describe_share_group_offsets::Activity;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -42,16 +40,31 @@ impl Place {
     pub fn log(&self) -> TieredLog<'_> {
         self.shares.resources.tiers.log(self.replica.clone())
     }
+
+    pub fn configs(&self, image: &MetadataImage) -> (ShareConfig, ScanRules) {
+        let config = image.share_config(&self.group);
+        let topic = image.topic(self.replica.id().topic_id);
+        let rules = ScanRules {
+            isolation: config.isolation,
+            reads_delays: topic.is_some_and(|topic| topic.delay_ms_max().is_some()),
+            reads_keys: config.orders_by_key,
+        };
+        (config, rules)
+    }
 }
 
 pub(super) struct ShareActor {
     place: Rc<Place>,
-    /// `None` while the state is being loaded.
-    pub delivery: Option<Delivery>,
-    /// The fetches, in the order of their arrival.
-    pub orders: VecDeque<Order>,
+    state: State,
     last_fetch: Uptime,
     _registration: Registration,
+}
+
+enum State {
+    /// These fetches wait for the stored state.
+    Loading(Vec<Order>),
+    Serving(Box<Serving>),
+    Ended,
 }
 
 impl ShareActor {
@@ -75,56 +88,89 @@ impl ShareActor {
                     epoch,
                     status,
                 }),
-                delivery: None,
-                orders: VecDeque::new(),
+                state: State::Loading(Vec::new()),
                 last_fetch: Uptime::now(),
             }
         }));
         handle
     }
 
-    /// Does whatever the last event has made possible.
-    pub fn proceed(&mut self, context: &mut Context<Self>) {
+    /// Handles an event if the state is loaded, and then does what the event has made possible.
+    pub fn serve(
+        &mut self,
+        context: &mut Context<Self>,
+        event: impl FnOnce(&mut Serving, &mut Context<Self>) -> Result<(), Ending>,
+    ) {
         let leader = self.place.shares.leader(self.place.replica.id());
         if !leader.is_ok_and(|(_, epoch)| epoch == self.place.epoch) {
             return self.end("its leader epoch is over", context);
         }
-        if let Some(Err(reason)) = self
-            .delivery
-            .as_mut()
-            .map(|it| it.proceed(&mut self.orders, context))
-        {
-            self.end(reason, context);
+        let State::Serving(serving) = &mut self.state else {
+            return;
+        };
+        if let Err(reason) = event(serving, context).and_then(|()| serving.proceed(context)) {
+            self.end(&reason, context);
         }
     }
 
+    fn proceed(&mut self, context: &mut Context<Self>) {
+        self.serve(context, |_, _| Ok(()));
+    }
+
     /// Its locks end with it, and its fetches return.
-    pub fn end(&mut self, reason: &str, context: &mut Context<Self>) {
+    fn end(&mut self, reason: &str, context: &mut Context<Self>) {
         log::debug!(
             "share-partition {} ends: {reason}",
             self.place.status.name()
         );
-        self.delivery = None;
+        self.state = State::Ended;
         context.stop();
     }
 
-    pub fn fail_orders(&mut self, refusal: &Refusal) {
-        self.orders.drain(..).for_each(|order| order.fail(refusal));
+    fn loaded(&mut self, loaded: Result<Core, Refusal>, context: &mut Context<Self>) {
+        let orders = self.remove_fetches(|_| true);
+        match loaded {
+            Ok(core) => {
+                let mut serving = Serving::start(self.place.clone(), core, context);
+                // The claim has checked the fence for them.
+                orders
+                    .into_iter()
+                    .for_each(|order| serving.fetch(order, Familiarity::Known));
+                self.state = State::Serving(serving.into());
+                self.proceed(context);
+            }
+            Err(refusal) => {
+                orders.into_iter().for_each(|order| order.fail(&refusal));
+                self.end(&refusal.to_string(), context);
+            }
+        }
+    }
+
+    fn remove_fetches(&mut self, is_over: impl Fn(&Order) -> bool) -> Vec<Order> {
+        match &mut self.state {
+            State::Loading(orders) => orders.extract_if(.., |order| is_over(order)).collect(),
+            State::Serving(serving) => serving.core.remove_fetches(is_over),
+            State::Ended => Vec::new(),
+        }
     }
 
     fn check(&mut self, context: &mut Context<Self>) {
-        if matches!(&self.delivery, Some(it) if it.core.locked().0 > 0) {
-            self.place.replica.gauges().note_locks();
+        self.remove_fetches(|order| !order.is_open());
+        let is_needed = match &mut self.state {
+            State::Loading(orders) => !orders.is_empty(),
+            State::Serving(serving) => {
+                if serving.core.records.locked().0 > 0 {
+                    self.place.replica.gauges().note_locks();
+                }
+                serving.cache.clear_if_unused();
+                serving.core.fetches().len() > 0 || !serving.core.is_at_rest()
+            }
+            State::Ended => false,
+        };
+        match is_needed || Uptime::now() - self.last_fetch <= IDLE_MS_MAX {
+            true => self.proceed(context),
+            false => self.end("it is idle", context),
         }
-        self.orders.retain(Order::is_open);
-        let is_idle = self.orders.is_empty() && Uptime::now() - self.last_fetch > IDLE_MS_MAX;
-        if is_idle && self.delivery.as_ref().is_none_or(Delivery::is_at_rest) {
-            return self.end("it is idle", context);
-        }
-        self.delivery
-            .iter_mut()
-            .for_each(Delivery::free_unused_memory);
-        self.proceed(context);
     }
 }
 
@@ -137,26 +183,9 @@ impl Actor for ShareActor {
             .status
             .faults
             .connect(context.address().recipient());
-        let (place, began) = (self.place.clone(), Instant::now());
+        let place = self.place.clone();
         let loaded = async move { place.load().await }.into_actor(self);
-        context.spawn(loaded.map(move |loaded, actor, context| match loaded {
-            Ok((core, writer)) => {
-                let has_peers = actor.place.shares.resources.peers.is_some();
-                let lease = has_peers.then(|| Lease::after_claim(began));
-                actor.delivery = Some(Delivery::start(
-                    actor.place.clone(),
-                    core,
-                    writer,
-                    lease,
-                    context,
-                ));
-                actor.proceed(context);
-            }
-            Err(refusal) => {
-                actor.fail_orders(&refusal);
-                actor.end(&refusal.to_string(), context);
-            }
-        }));
+        context.spawn(loaded.map(|loaded, actor, context| actor.loaded(loaded, context)));
         context.run_interval(CHECK_INTERVAL, Self::check);
     }
 }
@@ -174,19 +203,21 @@ impl Drop for ShareActor {
     }
 }
 
-impl Handler<Order> for ShareActor {
+#[derive(Message)]
+#[rtype(result = "()")]
+pub(super) struct Fetch(pub Order, pub Familiarity);
+
+impl Handler<Fetch> for ShareActor {
     type Result = ();
 
-    fn handle(&mut self, mut order: Order, context: &mut Self::Context) {
+    fn handle(&mut self, Fetch(order, familiarity): Fetch, context: &mut Self::Context) {
         self.place.status.message_handled();
         self.last_fetch = Uptime::now();
-        if let Some(delivery) = &mut self.delivery {
-            delivery.expect(&mut order);
+        match &mut self.state {
+            State::Loading(orders) => orders.push(order),
+            State::Serving(serving) => serving.fetch(order, familiarity),
+            State::Ended => {}
         }
-        if self.orders.len() == self.orders.capacity() {
-            self.orders.retain(Order::is_open);
-        }
-        self.orders.push_back(order);
         self.proceed(context);
     }
 }
@@ -204,9 +235,23 @@ impl Handler<Acknowledge> for ShareActor {
 
     fn handle(&mut self, message: Acknowledge, context: &mut Self::Context) {
         self.place.status.message_handled();
-        match &mut self.delivery {
-            Some(delivery) => delivery.acknowledge(message),
-            None => _ = message.to.send(Err(no_locks())),
+        let Acknowledge {
+            holder,
+            acknowledgements,
+            to,
+        } = message;
+        let answer = match &mut self.state {
+            State::Serving(serving) => {
+                let now = Now::read();
+                serving.configure(now);
+                serving
+                    .core
+                    .acknowledge(now, &holder, &acknowledgements, to)
+            }
+            State::Loading(_) | State::Ended => Some((to, Err(no_locks()))),
+        };
+        if let Some((to, outcome)) = answer {
+            _ = to.send(outcome);
         }
         self.proceed(context);
     }
@@ -222,11 +267,11 @@ impl Handler<Release> for ShareActor {
 
     fn handle(&mut self, Release(holder): Release, context: &mut Self::Context) {
         self.place.status.message_handled();
-        self.orders.retain(|it| !it.is_of(&holder));
-        if let Some(delivery) = &mut self.delivery {
-            delivery.core.release(&holder);
-        }
-        self.proceed(context);
+        self.remove_fetches(|order| order.is_of(&holder));
+        self.serve(context, |serving, _| {
+            serving.core.records.release(&holder);
+            Ok(())
+        });
     }
 }
 
@@ -240,11 +285,13 @@ impl Handler<Inspect> for ShareActor {
     type Result = Option<Activity>;
 
     fn handle(&mut self, Inspect { log_end }: Inspect, _: &mut Self::Context) -> Option<Activity> {
-        let delivery = self.delivery.as_ref()?;
-        let (locked, oldest) = delivery.core.locked();
+        let State::Serving(serving) = &self.state else {
+            return None;
+        };
+        let (locked, oldest) = serving.core.records.locked();
         Some(Activity {
             locked,
-            delayed: delivery.delayed(log_end).unwrap_or(-1),
+            delayed: serving.core.delayed(Now::read(), log_end).unwrap_or(-1),
             oldest_holder: oldest.map(|it| it.member.to_string()),
         })
     }

@@ -5,15 +5,13 @@ use std::ops::Range;
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
-use actix::Message;
 use bytes::Bytes;
 use tokio::sync::Notify;
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 
-use super::lease::Lease;
 use super::reading::Cache;
-use klamm_engine::share::{Acquired, Holder, SharePartition, Wanted};
-use klamm_model::{Now, Offset, PartitionId, Refusal, Timestamp, lock};
+use klamm_engine::share::{Acquired, Filling, Holder, Permission, SharePartition, Wanted};
+use klamm_model::{Now, PartitionId, Refusal, Timestamp, Uptime, lock};
 use klamm_record::{Batch, BatchHeader, Codec, Filtered, Retention, filter};
 
 /// How long a fetch that asks not to wait still waits for its partitions to load and read.
@@ -58,15 +56,6 @@ pub struct Delivered {
     pub batches: Bytes,
 }
 
-/// Whether a session has fetched from a partition before.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Familiarity {
-    /// Then the group may have been reset since the actor has loaded its state.
-    New,
-    /// It has.
-    Known,
-}
-
 impl Demand {
     /// The first batch may exceed `bytes_max`.
     pub fn new(holder: Holder, wanted: Wanted, bytes_max: usize) -> Arc<Demand> {
@@ -88,7 +77,9 @@ impl Demand {
 
     /// Waits for records. Errors don't end the wait, so that clients don't spin.
     pub async fn wait(&self, max: Duration) {
-        let is_over = |state: &State| state.is_ready || (max.is_zero() && state.looking == 0);
+        let is_over = |state: &State| {
+            state.is_ready || (max.is_zero() && state.looking == 0 && state.renewing == 0)
+        };
         self.wait_until(if max.is_zero() { LOOK_TIME_MAX } else { max }, is_over)
             .await;
         self.wait_until(RENEWAL_WAIT_MAX, |it| {
@@ -117,44 +108,32 @@ impl Demand {
 }
 
 /// A demand at one of its share-partitions. Unless it has failed, dropping it ends the fetch's wait.
-#[derive(Message)]
-#[rtype(result = "()")]
 pub(super) struct Order {
     /// Gone if the connection has ended.
     demand: Weak<Demand>,
     partition: PartitionId,
-    pub familiarity: Familiarity,
-    /// It gets no records before the actor has done this many writes.
-    pub write_needed: u64,
-    arrived: Instant,
-    is_looking: bool,
-    /// Whether it counts in its demand's `renewing`.
-    pub is_renewing: bool,
+    pub arrived: Uptime,
+    activity: Activity,
 }
 
-/// The result of an attempt to fill an order.
-pub(super) enum Filling {
-    /// It needs nothing more from here.
-    Done,
-    /// The batch with this offset must be read first. The fetch wants this many more records.
-    NeedsBatch(Offset, usize),
-    /// The lease must be renewed first.
-    NeedsRenewal,
-    /// No record is ready.
-    Nothing,
+/// What a share-partition is doing for a demand, whose wait depends on that.
+#[derive(Clone, Copy, PartialEq)]
+enum Activity {
+    /// It may yet find records without waiting for any.
+    Looking,
+    /// It has records, and is renewing its lease.
+    Renewing,
+    Waiting,
 }
 
 impl Order {
-    pub fn new(demand: &Arc<Demand>, partition: PartitionId, familiarity: Familiarity) -> Order {
+    pub fn new(demand: &Arc<Demand>, partition: PartitionId) -> Order {
         lock(&demand.state).looking += 1;
         Order {
             demand: Arc::downgrade(demand),
             partition,
-            familiarity,
-            write_needed: 0,
-            arrived: Instant::now(),
-            is_looking: true,
-            is_renewing: false,
+            arrived: Uptime::now(),
+            activity: Activity::Looking,
         }
     }
 
@@ -170,11 +149,10 @@ impl Order {
 
     /// The partition has nothing for now.
     pub fn stop_looking(&mut self) {
-        if std::mem::take(&mut self.is_looking) {
-            self.update(|state| state.looking -= 1);
-        }
-        if std::mem::take(&mut self.is_renewing) {
-            self.update(|state| state.renewing -= 1);
+        match std::mem::replace(&mut self.activity, Activity::Waiting) {
+            Activity::Looking => self.update(|state| state.looking -= 1),
+            Activity::Renewing => self.update(|state| state.renewing -= 1),
+            Activity::Waiting => {}
         }
     }
 
@@ -189,7 +167,7 @@ impl Order {
         &mut self,
         core: &mut SharePartition,
         cache: &Cache,
-        lease: Option<&Lease>,
+        permission: Permission,
         now: Now,
     ) -> Filling {
         let Some(demand) = self.demand.upgrade() else {
@@ -214,7 +192,7 @@ impl Order {
                 core.discard_next(header.next_offset() - offset);
                 continue;
             }
-            if let Some(postponed) = lease.and_then(|it| self.postpone(it, state)) {
+            if let Some(postponed) = self.postpone(permission, state) {
                 break postponed;
             }
             let size = if batches.contains_key(&header.base_offset) {
@@ -244,16 +222,18 @@ impl Order {
 
     /// `None` if it may acquire records now. While other partitions renew their leases for the fetch, this one does too, or it
     /// would always overtake them.
-    fn postpone(&mut self, lease: &Lease, state: &mut State) -> Option<Filling> {
-        if lease.covers(self.arrived) && (self.is_renewing || state.renewing == 0) {
+    fn postpone(&mut self, permission: Permission, state: &mut State) -> Option<Filling> {
+        let is_renewing = self.activity == Activity::Renewing;
+        if permission == Permission::Granted && (is_renewing || state.renewing == 0) {
             return None;
         }
-        if !self.is_renewing {
+        if !is_renewing {
             if state.renewing >= state.room() {
                 return Some(Filling::Done);
             }
+            state.looking -= usize::from(self.activity == Activity::Looking);
             state.renewing += 1;
-            self.is_renewing = true;
+            self.activity = Activity::Renewing;
         }
         Some(Filling::NeedsRenewal)
     }
@@ -269,7 +249,7 @@ impl Order {
 impl Drop for Order {
     fn drop(&mut self) {
         self.update(|state| {
-            state.renewing -= i64::from(self.is_renewing);
+            state.renewing -= i64::from(self.activity == Activity::Renewing);
             state.is_ready = true;
         });
     }

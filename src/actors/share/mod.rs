@@ -7,9 +7,8 @@
 //! | File | Contents |
 //! |---|---|
 //! | `actor` | the actor's life, and its messages |
-//! | `delivery` | what it does after each event: deliver, read, store |
+//! | `delivery` | carries out what its state machine decides: deliver, read, store |
 //! | `demand` | a fetch, which several share-partitions may fill |
-//! | `lease` | keeps a deposed leader from delivering |
 //! | `reading` | reads the log, and keeps the latest batches |
 //! | `store` | loads and writes the state at the share coordinator |
 //! | `dead_letters` | builds and appends them |
@@ -22,7 +21,6 @@ mod coordinators;
 mod dead_letters;
 mod delivery;
 mod demand;
-mod lease;
 mod progress;
 mod reading;
 mod remote;
@@ -43,14 +41,14 @@ use crate::partition::{PartitionHandle, Partitions};
 use crate::peer::Peers;
 use crate::status::Registry;
 use crate::tier::Tiers;
-use actor::{Acknowledge, Release, ShareActor};
+use actor::{Acknowledge, Fetch, Release, ShareActor};
 use demand::Order;
 use klamm_engine::metadata::{BrokerDefaults, MetadataImage};
-use klamm_engine::share::{Acknowledgements, Counts, Holder};
+use klamm_engine::share::{Acknowledgements, Counts, Familiarity, Holder};
 use klamm_model::{BrokerId, ErrorCode, LeaderEpoch, PartitionId, Refusal, lock};
 
 pub use coordinators::StateCore;
-pub use demand::{Delivered, Demand, Familiarity};
+pub use demand::{Delivered, Demand};
 pub use progress::Progress;
 
 /// How long a request waits for a write, which may still be committed later.
@@ -117,7 +115,7 @@ impl Shares {
         familiarity: Familiarity,
     ) -> Result<(), Refusal> {
         let (replica, epoch) = self.leader(key.1)?;
-        let order = Order::new(demand, key.1, familiarity);
+        let order = Order::new(demand, key.1);
         let mut running = lock(&self.running);
         if !running.get(&key).is_some_and(Handle::is_alive) {
             running.insert(
@@ -126,7 +124,7 @@ impl Shares {
             );
         }
         running[&key]
-            .post(order)
+            .post(Fetch(order, familiarity))
             .map_err(|_| ErrorCode::OffsetNotAvailable.into())
     }
 

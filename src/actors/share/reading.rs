@@ -1,5 +1,6 @@
 //! Reads a share-partition's log, finds the records to deliver, and keeps the latest batches in memory.
 
+use std::cell::Cell;
 use std::collections::VecDeque;
 use std::hash::{BuildHasher, RandomState};
 use std::num::NonZeroU64;
@@ -14,7 +15,7 @@ use super::CACHE_BYTES;
 use super::actor::Place;
 use crate::partition::{AbortedTransactions, FirstBatch, Read, ReadFrom, Reader};
 use klamm_engine::metadata::TopicConfig;
-use klamm_engine::share::Scanned;
+use klamm_engine::share::{ScanRules, Scanned};
 use klamm_model::{ErrorCode, Isolation, Offset, Refusal, lock};
 use klamm_record::{Batch, BatchHeader, RecordError};
 use klamm_remote::RECORDS_BYTES_MAX;
@@ -31,14 +32,6 @@ const DELAY_MS_MAX: i64 = 100 * 365 * 86_400_000;
 
 static KEY_HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::new);
 
-/// The configs that decide what a read finds.
-#[derive(Clone, Copy, PartialEq)]
-pub(super) struct ScanRules {
-    pub isolation: Isolation,
-    pub reads_delays: bool,
-    pub reads_keys: bool,
-}
-
 /// The batches of one read.
 pub(super) struct Chunk {
     pub bytes: Bytes,
@@ -48,24 +41,37 @@ pub(super) struct Chunk {
     _memory: OwnedSemaphorePermit,
 }
 
-/// A share-partition's latest chunks, the newest first.
+/// A share-partition's latest reads.
 #[derive(Default)]
-pub(super) struct Cache(VecDeque<Chunk>);
+pub(super) struct Cache {
+    /// The newest first.
+    chunks: VecDeque<Chunk>,
+    is_used: Cell<bool>,
+}
 
 impl Cache {
     pub fn add(&mut self, chunk: Chunk) {
-        self.0.push_front(chunk);
-        self.0.truncate(CHUNKS_MAX);
+        self.chunks.push_front(chunk);
+        self.chunks.truncate(CHUNKS_MAX);
+        self.is_used.set(true);
     }
 
     pub fn clear(&mut self) {
-        self.0.clear();
+        self.chunks.clear();
+    }
+
+    /// Frees the memory unless a batch was added or found since the last call.
+    pub fn clear_if_unused(&mut self) {
+        if !self.is_used.take() {
+            self.clear();
+        }
     }
 
     /// The batch with this offset: its header, and its place in its chunk's bytes.
     pub fn find(&self, offset: Offset) -> Option<(&BatchHeader, &Bytes, Range<usize>)> {
-        self.0.iter().find_map(|chunk| {
+        self.chunks.iter().find_map(|chunk| {
             let (header, range) = chunk.find(offset)?;
+            self.is_used.set(true);
             Some((header, &chunk.bytes, range.clone()))
         })
     }
@@ -98,8 +104,8 @@ impl Chunk {
                 continue;
             }
             let is_hidden = header.attributes.is_control() || is_aborted(header);
-            match !is_hidden && rules.needs_records(header) {
-                true => found.extend(rules.scan_records(self.bytes.slice(range.clone()))?),
+            match !is_hidden && needs_records(rules, header) {
+                true => found.extend(scan_records(rules, self.bytes.slice(range.clone()))?),
                 false => found.push(Scanned {
                     offsets: header.base_offset..header.next_offset(),
                     is_hidden,
@@ -112,44 +118,41 @@ impl Chunk {
     }
 }
 
-impl ScanRules {
-    /// Otherwise the header is enough. It doesn't say which records compaction has removed.
-    fn needs_records(self, header: &BatchHeader) -> bool {
-        self.reads_delays || self.reads_keys || header.record_count <= header.last_offset_delta
-    }
+/// Otherwise the header is enough. It doesn't say which records compaction has removed.
+fn needs_records(rules: ScanRules, header: &BatchHeader) -> bool {
+    rules.reads_delays || rules.reads_keys || header.record_count <= header.last_offset_delta
+}
 
-    fn scan_records(self, batch: Bytes) -> Result<Vec<Scanned>, RecordError> {
-        let mut found = Vec::<Scanned>::new();
-        for record in &Batch::parse(batch)?.records(RECORDS_BYTES_MAX)? {
-            let record = record?;
-            // An invalid header is older than the topic's config.
-            let due = record
-                .due(record.timestamp, DELAY_MS_MAX)
-                .ok()
-                .flatten()
-                .filter(|_| self.reads_delays);
-            let key = record
-                .key
-                .filter(|_| self.reads_keys)
-                .map(|it| NonZeroU64::MIN | KEY_HASHER.hash_one(it));
-            let offsets = record.offset..record.offset + 1;
-            match found.last_mut() {
-                Some(last)
-                    if (last.offsets.end, last.due, last.key.or(key))
-                        == (offsets.start, due, None) =>
-                {
-                    last.offsets.end = offsets.end
-                }
-                _ => found.push(Scanned {
-                    offsets,
-                    is_hidden: false,
-                    due,
-                    key,
-                }),
+fn scan_records(rules: ScanRules, batch: Bytes) -> Result<Vec<Scanned>, RecordError> {
+    let mut found = Vec::<Scanned>::new();
+    for record in &Batch::parse(batch)?.records(RECORDS_BYTES_MAX)? {
+        let record = record?;
+        // An invalid header is older than the topic's config.
+        let due = record
+            .due(record.timestamp, DELAY_MS_MAX)
+            .ok()
+            .flatten()
+            .filter(|_| rules.reads_delays);
+        let key = record
+            .key
+            .filter(|_| rules.reads_keys)
+            .map(|it| NonZeroU64::MIN | KEY_HASHER.hash_one(it));
+        let offsets = record.offset..record.offset + 1;
+        match found.last_mut() {
+            Some(last)
+                if (last.offsets.end, last.due, last.key.or(key)) == (offsets.start, due, None) =>
+            {
+                last.offsets.end = offsets.end
             }
+            _ => found.push(Scanned {
+                offsets,
+                is_hidden: false,
+                due,
+                key,
+            }),
         }
-        Ok(found)
     }
+    Ok(found)
 }
 
 impl Place {
@@ -172,7 +175,7 @@ impl Place {
         let Some(chunk) = self.read(request).await? else {
             return Ok(None);
         };
-        let is_slow = chunk.batches.iter().any(|(it, _)| rules.needs_records(it));
+        let is_slow = chunk.batches.iter().any(|(it, _)| needs_records(rules, it));
         let scan = move || chunk.scan(rules).map(|found| Some((chunk, found)));
         match is_slow {
             true => decoding(scan).await,

@@ -6,34 +6,21 @@ use tokio::time::{Instant, sleep};
 
 use super::WRITE_TIMEOUT;
 use super::actor::Place;
+use super::delivery::Core;
 use crate::partition::{EpochEnd, FindEpochEnd, FindOffset};
 use klamm_engine::metadata::{OffsetReset, ShareConfig};
-use klamm_engine::share::{Answer, EpochHistory, Fence, Operation, SharePartition, Span, Spans};
-use klamm_model::{ErrorCode, LeaderEpoch, Offset, Refusal, Timestamp};
+use klamm_engine::share::{
+    Answer, EpochHistory, Fence, Lease, Operation, SharePartition, Spans, Writer,
+};
+use klamm_model::{ErrorCode, LeaderEpoch, Offset, Refusal, Timestamp, Uptime};
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
 
-/// A write has to fit into a message between nodes.
-const CHANGES_PER_WRITE: usize = 5_000;
 const HISTORY_EPOCHS_MAX: usize = 8;
 const LOAD_RETRY_DELAY: Duration = Duration::from_millis(20);
 
-/// The right to write a share-partition's state. A write takes it, so there is one at a time.
-pub(super) struct Writer {
-    fence: Fence,
-    sequence: i32,
-}
-
-/// What a writer asks of the share coordinator.
-pub(super) enum Write {
-    /// Appends nothing, so a deposed coordinator may answer it.
-    CheckFence,
-    /// Appends a record, even without changes.
-    Commit(Vec<Span>),
-}
-
 impl Place {
     /// Fences earlier leaders, and continues from what they have stored.
-    pub async fn load(&self) -> Result<(SharePartition, Writer), Refusal> {
+    pub async fn load(&self) -> Result<Core, Refusal> {
         use ErrorCode::*;
         let deadline = Instant::now() + WRITE_TIMEOUT;
         loop {
@@ -49,9 +36,8 @@ impl Place {
         }
     }
 
-    async fn try_to_load(&self) -> Result<(SharePartition, Writer), Refusal> {
+    async fn try_to_load(&self) -> Result<Core, Refusal> {
         let partition = self.replica.id();
-        let config = self.shares.image().share_config(&self.group);
         let summary = match self
             .ask(Operation::Describe(vec![(partition, Offset::ZERO)]))
             .await?
@@ -64,6 +50,7 @@ impl Place {
                 ));
             }
         };
+        let (config, rules) = self.configs(&self.shares.image());
         let claim = Operation::Claim {
             partition,
             seen: summary.fence,
@@ -75,39 +62,24 @@ impl Place {
             history: self.history().await?,
             valid_to: self.common_end(summary.fence).await?,
         };
+        let began = Uptime::now();
         let (fence, start) = self.change(claim).await?;
+        let lease = match self.shares.resources.peers {
+            Some(_) => Lease::after_claim(began, Uptime::now()),
+            None => Lease::UNCONTESTED,
+        };
         let (mut spans, mut next) = (Spans::default(), start);
         while let Answer::Spans(more) = self.ask(Operation::Read(partition, fence, next)).await? {
             let Some(last) = more.last() else { break };
             next = last.offsets.end;
             spans.extend(more);
         }
-        Ok((
+        let writer = Writer::new(Uptime::now(), partition, fence, lease);
+        Ok(Core::new(
             SharePartition::new(config, start, spans),
-            Writer { fence, sequence: 0 },
+            rules,
+            writer,
         ))
-    }
-
-    /// Returns the start offset once the changes are committed.
-    pub async fn write(
-        &self,
-        mut writer: Writer,
-        write: Write,
-    ) -> Result<(Writer, Offset), Refusal> {
-        let (step, mut changes) = match write {
-            Write::CheckFence => (0, Vec::new()),
-            Write::Commit(changes) => (1, changes),
-        };
-        loop {
-            let rest = changes.split_off(changes.len().min(CHANGES_PER_WRITE));
-            writer.sequence = writer.sequence.wrapping_add(step);
-            let write = Operation::Write(self.replica.id(), writer.fence, writer.sequence, changes);
-            let (_, start) = self.change(write).await?;
-            if rest.is_empty() {
-                return Ok((writer, start));
-            }
-            changes = rest;
-        }
     }
 
     async fn first_offset(&self, config: &ShareConfig) -> Result<Offset, Refusal> {
@@ -191,7 +163,8 @@ impl Place {
             .await
     }
 
-    async fn change(&self, operation: Operation) -> Result<(Fence, Offset), ErrorCode> {
+    /// Returns the fence and the start offset once the operation is committed.
+    pub async fn change(&self, operation: Operation) -> Result<(Fence, Offset), ErrorCode> {
         match self.ask(operation).await? {
             Answer::Stored(fence, start) => Ok((fence, start)),
             _ => Err(ErrorCode::UnknownServerError),

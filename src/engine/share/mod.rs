@@ -1,12 +1,14 @@
 //! Queues: the members of a share group acquire single records, and acknowledge each one (KIP-932).
 //!
-//! A *share-partition* is one group's view of one partition. The partition's leader runs its [`SharePartition`], which decides
+//! A *share-partition* is one group's view of one partition. The partition's leader runs its [`Delivery`], which decides
 //! who gets which record. Locks exist only there. What must survive a failover goes to the group's *share coordinator*, a
 //! [`StateShard`], which stores it in `__share_group_state`. A record whose delivery has ended stays out of reach until its new
 //! state is committed.
 //!
 //! | File | Contents |
 //! |---|---|
+//! | `delivery` | what the leader does next: fill a fetch, read, write, or end |
+//! | `writer`, `lease` | its writes to the coordinator, and the right to deliver that they give it |
 //! | `partition` | a record's way from the log to its end |
 //! | `backlog` | the records that wait for a member, a time or their key |
 //! | `locks` | the records that members hold |
@@ -18,7 +20,9 @@
 //! [ADR 0062](../../../docs/internals/adr/0062-queues.md) has the reasons.
 
 mod backlog;
+mod delivery;
 mod group_state;
+mod lease;
 mod locks;
 mod messages;
 mod partition;
@@ -26,7 +30,10 @@ mod records;
 mod shard;
 mod spans;
 mod stored;
+mod writer;
 
+pub use delivery::{Delivery, Effect, Familiarity, Filling, Permission, ScanRules};
+pub use lease::Lease;
 pub use locks::Holder;
 pub use messages::{Answer, EpochHistory, Fence, Mark, Operation, Request, Summary};
 pub use partition::{
@@ -35,3 +42,4 @@ pub use partition::{
 pub use records::{StateRecord, restored_share_state};
 pub use shard::StateShard;
 pub use spans::{Cause, RecordState, Span, Spans};
+pub use writer::Writer;

@@ -24,6 +24,7 @@ const MERGED_OFFSETS_MAX: i64 = 4_096;
 const CHANGES_MAX: usize = 50_000;
 /// A read isn't worth it with room for fewer records.
 const SCAN_RECORDS_MIN: i64 = 1_000;
+const DEAD_RUNS_PER_WRITE: usize = 1_000;
 
 /// What a member says about its records in one partition, in the order of their offsets.
 pub type Acknowledgements = Vec<(Range<Offset>, AcknowledgeType)>;
@@ -43,6 +44,8 @@ pub struct SharePartition {
     /// By session, the last request that has accepted or rejected records.
     settled: BTreeMap<u64, Acknowledgements>,
     dead: VecDeque<(Run, Cause)>,
+    /// The records whose dead letters are being written.
+    burying: Vec<(Run, Cause)>,
     changes: Vec<Span>,
     /// The records of those changes, and of the write in flight.
     changed: Vec<(Run, RecordState)>,
@@ -120,6 +123,7 @@ impl SharePartition {
             locks: Locks::default(),
             settled: BTreeMap::new(),
             dead: VecDeque::new(),
+            burying: Vec::new(),
             changes: Vec::new(),
             changed: Vec::new(),
             writing: Vec::new(),
@@ -129,7 +133,7 @@ impl SharePartition {
     }
 
     /// Where to read more of the log, unless too many records are unfinished.
-    pub fn next_to_scan(&self) -> Option<Offset> {
+    pub(super) fn next_to_scan(&self) -> Option<Offset> {
         let room_min = (self.config.pending_max / 10).min(SCAN_RECORDS_MIN);
         (self.unfinished + room_min <= self.config.pending_max && self.changes.len() < CHANGES_MAX)
             .then(|| self.first_unscanned())
@@ -199,7 +203,7 @@ impl SharePartition {
     }
 
     /// Whether the next records come by their due times, and so may lie anywhere in the log.
-    pub fn is_delivering_by_time(&self) -> bool {
+    pub(super) fn is_delivering_by_time(&self) -> bool {
         self.backlog.has_due()
     }
 
@@ -237,7 +241,7 @@ impl SharePartition {
     ///
     /// A member may repeat its last request that has accepted or rejected records, since it may have timed out. Those records
     /// are never delivered again, so the request can't be about a later delivery.
-    pub fn acknowledge(
+    pub(super) fn acknowledge(
         &mut self,
         now: Now,
         holder: &Holder,
@@ -295,7 +299,7 @@ impl SharePartition {
     }
 
     /// Ends the locks whose time is over.
-    pub fn expire(&mut self, now: Now) {
+    pub(super) fn expire(&mut self, now: Now) {
         if self.locks.next_expiry.is_some_and(|at| at <= now.uptime) {
             for run in self.locks.remove_if(|it| it.until <= now.uptime) {
                 self.retry(run, self.backoff(now, run));
@@ -304,7 +308,7 @@ impl SharePartition {
     }
 
     /// When a lock may expire, or a record becomes due.
-    pub fn next_tick(&self, now: Now) -> Option<Uptime> {
+    pub(super) fn next_tick(&self, now: Now) -> Option<Uptime> {
         let due = self.backlog.next_due().filter(|due| *due > now.wall);
         due.map(|due| now.uptime + (due - now.wall))
             .into_iter()
@@ -313,18 +317,18 @@ impl SharePartition {
     }
 
     /// Whether there is something for the next write.
-    pub fn has_changes(&self) -> bool {
+    pub(super) fn has_changes(&self) -> bool {
         !self.changes.is_empty()
     }
 
     /// The changes to store. No other write may begin before [`Self::written`].
-    pub fn begin_write(&mut self) -> Vec<Span> {
+    pub(super) fn begin_write(&mut self) -> Vec<Span> {
         self.writing = take(&mut self.changed);
         take(&mut self.changes)
     }
 
     /// The write is committed, and has left this start offset.
-    pub fn written(&mut self, start: Offset) {
+    pub(super) fn written(&mut self, start: Offset) {
         self.start = start;
         for (run, state) in take(&mut self.writing) {
             match state {
@@ -338,20 +342,31 @@ impl SharePartition {
         }
     }
 
-    /// The dead letters to write, in order.
-    pub fn dead_letters(&self) -> impl Iterator<Item = DeadLetters> + '_ {
-        self.dead.iter().map(|&(run, cause)| DeadLetters {
+    /// The next dead letters to write, unless there are none, or [`Self::dead_letters_written`] is still awaited.
+    pub(super) fn begin_dead_letters(&mut self) -> Option<Vec<DeadLetters>> {
+        if self.dead.is_empty() || !self.burying.is_empty() {
+            return None;
+        }
+        let count = self.dead.len().min(DEAD_RUNS_PER_WRITE);
+        self.burying.extend(self.dead.drain(..count));
+        let letters = self.burying.iter().map(|&(run, cause)| DeadLetters {
             offsets: run.offsets(),
             deliveries: run.deliveries,
             cause,
-        })
+        });
+        Some(letters.collect())
     }
 
-    /// The first items of [`Self::dead_letters`] are committed.
-    pub fn dead_letters_written(&mut self, count: usize) {
-        for (run, _) in Vec::from_iter(self.dead.drain(..count)) {
+    /// The dead letters that were to be written are committed.
+    pub fn dead_letters_written(&mut self) {
+        for (run, _) in take(&mut self.burying) {
             self.change(run, RecordState::Finished);
         }
+    }
+
+    /// Whether no member holds a record, and no dead letter is being written.
+    pub(super) fn is_at_rest(&self) -> bool {
+        self.locks.records == 0 && self.burying.is_empty()
     }
 
     /// The number of records that members hold, and who holds the first.
@@ -360,7 +375,7 @@ impl SharePartition {
     }
 
     /// Counts the records that wait for their time or their key. Of unscanned ones, only a stored back-off is known.
-    pub fn delayed(&self, now: Now) -> i64 {
+    pub(super) fn delayed(&self, now: Now) -> i64 {
         let backing_off = self
             .inherited
             .from(self.scanned_to)

@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 
 use crate::{Coordinators, Session, invalid};
-use klamm_actors::share::{Familiarity, Shares};
-use klamm_engine::share::Holder;
+use klamm_actors::share::Shares;
+use klamm_engine::share::{Familiarity, Holder};
 use klamm_engine::transaction::ConnectionId;
 use klamm_model::{ErrorCode, Operation, PartitionId, Principal, Refusal, Resource, lock};
 use klamm_protocol::share_fetch::{CLOSE_EPOCH, OPEN_EPOCH};
