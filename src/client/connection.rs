@@ -69,7 +69,7 @@ pub(super) struct Connection {
 #[derive(Debug, Default)]
 struct Shared {
     pending: Mutex<Pending>,
-    /// Ends the task.
+    /// Ends the task, and wakes whoever waits for the loss.
     failed: Notify,
     /// The number of writes to the socket.
     writes: AtomicU64,
@@ -258,6 +258,15 @@ impl Connection {
 
     pub(super) fn is_lost(&self) -> bool {
         self.pending().lost.is_some()
+    }
+
+    /// Waits until the connection is lost.
+    pub(super) async fn loss(&self) -> ClientError {
+        let failed = self.shared.failed.notified();
+        if !self.is_lost() {
+            failed.await;
+        }
+        self.lost()
     }
 
     /// Why the connection was lost, if that was soon after a request without a response.
@@ -483,6 +492,7 @@ impl Shared {
         }
         let calls = std::mem::take(&mut pending.calls);
         drop(pending);
+        self.failed.notify_waiters();
         self.failed.notify_one();
         for call in calls.into_values() {
             let _ = call.reply.send(Err(lost(address, reason)));

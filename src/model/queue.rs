@@ -4,14 +4,32 @@
 pub const DELIVER_AT_HEADER: &str = "klamm.deliver.at";
 /// The same, in milliseconds after the record's timestamp.
 pub const DELAY_HEADER: &str = "klamm.delay.ms";
+/// The header with the only share group that gets a record. It counts only in transactions.
+pub const ADDRESSEE_HEADER: &str = "klamm.share.group";
 /// What the headers begin with that say where a dead letter comes from (KIP-1191).
 pub const DEAD_LETTER_HEADER_PREFIX: &str = "__dlq.errors.";
 /// The group config that names the topic for dead letters.
 pub const DEAD_LETTER_TOPIC_CONFIG: &str = "errors.deadletterqueue.topic.name";
 /// The group config that says where a share group begins in a partition without a start offset.
 pub const OFFSET_RESET_CONFIG: &str = "share.auto.offset.reset";
+/// The group config that says whether members may renew their locks.
+pub const RENEWALS_CONFIG: &str = "share.renew.acknowledge.enable";
 
-/// What a member says about a record that it holds. The numbers are Kafka's.
+/// The configs that keep a new group from skipping the records that exist, and from dropping those that fail.
+pub fn safe_configs(group: &str) -> [(&'static str, String); 4] {
+    let is_legal = |letter: char| letter.is_ascii_alphanumeric() || "._-".contains(letter);
+    [
+        (OFFSET_RESET_CONFIG, "earliest".into()),
+        ("share.isolation.level", "read_committed".into()),
+        ("klamm.share.retry.backoff.ms", "1000".into()),
+        (
+            DEAD_LETTER_TOPIC_CONFIG,
+            format!("dlq.{}", group.replace(|letter| !is_legal(letter), "-")),
+        ),
+    ]
+}
+
+/// What a member says about a record that it holds. The numbers below 100 are Kafka's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum AcknowledgeType {
@@ -25,13 +43,16 @@ pub enum AcknowledgeType {
     Reject = 3,
     /// It is still being processed, and its lock starts again.
     Renew = 4,
+    /// The member didn't try it, so it should be delivered again at once, and this delivery doesn't count. Brokers before
+    /// 0.5.0 refuse this, and so does Kafka.
+    Return = 100,
 }
 
 impl AcknowledgeType {
     /// `None` for an unknown number.
     pub fn from_code(code: i8) -> Option<AcknowledgeType> {
         use AcknowledgeType::*;
-        [Gap, Accept, Release, Reject, Renew]
+        [Gap, Accept, Release, Reject, Renew, Return]
             .into_iter()
             .find(|it| *it as i8 == code)
     }

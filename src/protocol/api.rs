@@ -458,4 +458,6 @@ apis! {
         needs Cluster(Alter);
     ChooseLeader = 1028, choose_leader, message_pack 0..=0,
         needs Cluster(Alter);
+    PrepareQueue = 1029, prepare_queue, message_pack 0..=0,
+        needs Rules("Read Group, Read Topic");
 }

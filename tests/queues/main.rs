@@ -7,16 +7,20 @@ mod failures;
 mod groups;
 mod like_kafka;
 mod member;
+mod redrives;
 mod security;
 mod simulator;
 mod tools;
 mod waiting;
 mod workers;
 
+use std::process::Command;
+
 use klamm::model::{ErrorCode, Timestamp};
 use klamm::record::{BatchBuilder, Codec, Header, ProducerStamp};
 use klamm_harness::binary::klamm;
 use klamm_harness::http::{get, http_address};
+use klamm_harness::process::Process;
 use klamm_harness::{Broker, Setup};
 use member::Member;
 
@@ -100,6 +104,11 @@ impl Queue {
         run(&self.broker.address.to_string(), line)
     }
 
+    /// Waiting for its end also waits for all processes that have inherited its stderr.
+    fn spawn(&self, line: &str) -> Process {
+        Process::start(command(&self.broker.address.to_string(), line), false)
+    }
+
     fn counter(&self, name: &str) -> i64 {
         let (_, metrics) = get(http_address(&self.broker), "/metrics");
         let values = metrics.lines().filter(|it| it.starts_with(name));
@@ -113,15 +122,18 @@ impl Queue {
     }
 }
 
-/// The stdout of `klamm`, or the stderr of its failure. Everything after `sh -c` is one argument.
+/// `klamm` with these arguments. Everything after `sh -c` is one argument.
+fn command(bootstrap: &str, line: &str) -> Command {
+    let (mut command, mut parts) = (klamm(), line.splitn(2, "sh -c "));
+    command.args(parts.next().unwrap().split_whitespace());
+    command.args(parts.flat_map(|script| ["sh", "-c", script]));
+    command.env("KLAMM_BOOTSTRAP", bootstrap);
+    command
+}
+
+/// The stdout of [`command`], or the stderr of its failure.
 fn run(bootstrap: &str, line: &str) -> Result<String, String> {
-    let mut parts = line.split_inclusive("sh -c ");
-    let output = klamm()
-        .args(parts.next().unwrap().split_whitespace())
-        .args(parts)
-        .env("KLAMM_BOOTSTRAP", bootstrap)
-        .output()
-        .unwrap();
+    let output = command(bootstrap, line).output().unwrap();
     match output.status.success() {
         true => Ok(String::from_utf8(output.stdout).unwrap()),
         false => Err(String::from_utf8(output.stderr).unwrap()),

@@ -1,4 +1,4 @@
-//! Quotas and the audit. The tests of rights are with those of all other APIs.
+//! Quotas, the audit, and a worker's rights. The rights for each API are tested with those of all other APIs.
 
 use klamm::model::queue::AcknowledgeType::*;
 use klamm::protocol::delete_share_group_offsets as delete;
@@ -56,4 +56,36 @@ fn reads_resets_and_deletions_are_audited() {
         let matches = |line: &str| parts.iter().all(|it| line.contains(it));
         assert!(events.lines().any(matches), "{parts:?} in\n{events}");
     }
+}
+
+#[test]
+fn a_worker_with_only_a_readers_rights_is_safe_or_refuses_to_start() {
+    let setup = setup()
+        .with("listeners.native.authentication", r#""none,scram""#)
+        .with("security.authorization", r#""acls""#)
+        .with("security.super_users", r#""User:ANONYMOUS""#);
+    let (queue, dir) = (Queue::start_with(setup, &[]), tempfile::tempdir().unwrap());
+    let profile = dir.path().join("ann").display().to_string();
+    queue.run(&format!(
+        "user create ann --consume jobs --group jobs --group taken --out {profile}"
+    ));
+    let work = |group| {
+        queue.try_run(&format!(
+            "queue work jobs -g {group} --profile {profile} --until-empty -- sh -c cat; exit 65"
+        ))
+    };
+    queue.append(2);
+    assert_eq!(work("jobs").unwrap(), "jobjob");
+    assert!(
+        queue
+            .run("queue describe jobs")
+            .contains("2 dead letters in dlq.jobs")
+    );
+
+    queue.run("topic create dlq.taken -c errors.deadletterqueue.group.enable=true");
+    let error = work("taken").unwrap_err();
+    assert!(
+        error.contains("skipping or dropping jobs") && error.contains("dlq.taken"),
+        "{error}"
+    );
 }

@@ -1,9 +1,11 @@
-//! `klamm queue`.
+//! `klamm queue work`.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
 
+use klamm::model::queue::AcknowledgeType::Accept;
 use klamm_harness::eventually;
+use rustix::process::Signal;
 
 use crate::*;
 
@@ -76,36 +78,222 @@ fn a_worker_that_is_set_up_wrongly_takes_no_record() {
     assert_eq!(queue.join("a").fetch(1), [(0..=0, 1)]);
 }
 
+/// Says that it runs, and then outlasts any test in a child process.
+const ENDLESS: &str = "sh -c echo started $KLAMM_DELIVERY_COUNT >&2; sleep 900 | cat";
+
 #[test]
-fn a_redrive_stops_at_a_dead_letter_of_a_deleted_topic_and_continues_there() {
-    let queue = Queue::start(&[]);
-    for (count, topic) in (1..).zip(["kept", "recreated", "gone"]) {
-        queue.run(&format!("topic create {topic}"));
-        queue.broker.connect().append(topic, &["job"]);
-        queue.run(&format!(
-            "queue work {topic} -g workers -n 1 -- sh -c exit 65"
-        ));
-        eventually("it is a dead letter", || {
-            queue.described()["dead_letters"] == count
-        });
+fn a_connection_that_holds_a_lock_is_not_idle() {
+    let setup = setup().with("listeners.kafka.idle_timeout_ms", 1000);
+    let queue = Queue::start_with(setup, &["share.record.lock.duration.ms=3600000"]);
+    queue.append(1);
+    let mut member = queue.join("a");
+    member.fetch(1);
+    for _ in 0..2 {
+        queue
+            .broker
+            .connect_kafka()
+            .expect_close("the idle timeout");
     }
-    let stops_at = |partition, left| {
-        let error = queue.try_run("queue redrive workers").unwrap_err();
-        assert!(error.contains(partition), "{error}");
-        assert_eq!(queue.described()["dead_letters"], left);
-    };
-    queue.run("topic delete recreated");
-    queue.run("topic delete gone");
-    stops_at("recreated-0", 2);
-    queue.run("topic create recreated");
-    queue.run("queue reset workers -t recreated --to-earliest --execute");
-    stops_at("gone-0", 1);
-    queue.run("queue redrive workers --skip-unknown");
-    assert_eq!(queue.described()["dead_letters"], 0);
-    for topic in ["kept", "recreated"] {
+    member.acknowledge(0..=0, Accept);
+}
+
+#[test]
+fn a_worker_follows_new_partitions_and_a_topic_that_is_created_again() {
+    let queue = Queue::start(&["share.heartbeat.interval.ms=2000"]);
+    let worker = queue.spawn("queue work jobs -g workers -- sh -c echo $(cat) is done >&2");
+    let send = |partition, value: &str| {
+        let batch = klamm_harness::batches::batch(&[value]);
         assert_eq!(
-            queue.run(&format!("queue work {topic} -g workers -n 1 -- cat")),
-            "job"
+            queue
+                .broker
+                .connect()
+                .produce(TOPIC, partition, -1, batch)
+                .error_code,
+            ErrorCode::None
         );
+        worker.wait_for_log(&format!("{value} is done"));
+    };
+    send(0, "first");
+    queue.run("topic alter jobs --partitions 2");
+    send(1, "second");
+    queue.run("topic delete jobs");
+    queue.run("topic create jobs");
+    send(0, "third");
+}
+
+#[test]
+fn a_job_and_its_children_end_with_their_worker() {
+    for job in [ENDLESS, &format!("timeout 900 {ENDLESS}")] {
+        let queue = Queue::start(&[]);
+        queue.append(1);
+        let mut worker = queue.spawn(&format!("queue work jobs -g workers -- {job}"));
+        worker.wait_for_log("started");
+        worker.signal(Signal::KILL);
+        assert!(!worker.wait().success());
     }
+}
+
+#[test]
+fn a_job_that_outlives_its_worker_still_gets_its_whole_input() {
+    let queue = Queue::start(&[]);
+    queue.broker.connect().append(TOPIC, &[vec![b'x'; 600_000]]);
+    let escape = "exec 3<&0; setsid sh -c 'kill -9 $0; echo read $(wc -c <&3) >&2' $PPID & wait";
+    let worker = queue.spawn(&format!("queue work jobs -g workers -- sh -c {escape}"));
+    assert_eq!(worker.wait_for_log("read ").trim(), "read 600000");
+}
+
+#[test]
+fn a_job_ends_with_its_lock() {
+    let queue = Queue::start(&["share.record.lock.duration.ms=3600000"]);
+    queue.append(1);
+    let mut worker = queue.spawn(&format!("queue work jobs -g workers -n 1 -- {ENDLESS}"));
+    worker.wait_for_log("started");
+    queue.broker.kill();
+    worker.wait_for_log("its lock is lost");
+    worker.signal(Signal::KILL);
+    worker.wait();
+
+    let queue = Queue::start(&[
+        "share.record.lock.duration.ms=1000",
+        "share.renew.acknowledge.enable=false",
+    ]);
+    queue.append(1);
+    let mut worker = queue.spawn(&format!("queue work jobs -g workers -n 1 -- {ENDLESS}"));
+    worker.wait();
+    assert!(worker.log().contains("it has expired"), "{}", worker.log());
+}
+
+#[test]
+fn a_second_signal_kills_the_job_and_costs_it_no_attempt() {
+    let queue = Queue::start(&[]);
+    queue.append(1);
+    let mut worker = queue.spawn(&format!("queue work jobs -g workers -- {ENDLESS}"));
+    worker.wait_for_log("started 1");
+    worker.signal(Signal::INT);
+    worker.wait_for_log("a second signal");
+    worker.signal(Signal::TERM);
+    assert_eq!(worker.wait().code(), Some(130));
+    assert_eq!(queue.crash().join("a").fetch(1), [(0..=0, 1)]);
+}
+
+#[test]
+fn a_program_that_vanishes_costs_no_attempt() {
+    let (queue, dir) = (Queue::start(&[]), tempfile::tempdir().unwrap());
+    let program = dir.path().join("job");
+    std::os::unix::fs::symlink("/bin/rm", &program).unwrap();
+    queue.append(2);
+    let error = queue
+        .try_run(&format!(
+            "queue work jobs -g workers -- {0} {0}",
+            program.display()
+        ))
+        .unwrap_err();
+    assert!(error.contains("can't run"), "{error}");
+    assert_eq!(queue.join("a").fetch(9), [(1..=1, 1)]);
+}
+
+#[test]
+fn a_job_that_times_out_fails_even_if_it_exits_with_0() {
+    let queue = Queue::start(&["share.delivery.count.limit=1"]);
+    queue.append(1);
+    let job = "sh -c trap 'exit 0' TERM; sleep 900 & wait";
+    let mut worker = queue.spawn(&format!(
+        "queue work jobs -g workers --timeout 300ms --until-empty -- {job}"
+    ));
+    assert!(worker.wait().success());
+    assert!(
+        worker.log().contains("longer than --timeout"),
+        "{}",
+        worker.log()
+    );
+    assert_eq!(queue.described()["dead_letters"], 1);
+}
+
+#[test]
+fn jobs_run_at_once_and_the_worker_exits_after_the_last_retry() {
+    let (queue, dir) = (Queue::start(&[]), tempfile::tempdir().unwrap());
+    queue.append(3);
+    let meet = format!(
+        "cd {}; touch $KLAMM_OFFSET; until [ $(ls | wc -l) = 3 ]; do sleep 0.02; done",
+        dir.path().display()
+    );
+    let job = format!("sh -c {meet}; printf $KLAMM_DELIVERY_COUNT; [ $KLAMM_DELIVERY_COUNT = 2 ]");
+    let output = queue.run(&format!(
+        "queue work jobs -g workers -P 3 --until-empty -- {job}"
+    ));
+    assert_eq!(
+        (output.matches('1').count(), output.matches('2').count()),
+        (3, 3)
+    );
+    queue.append(5);
+    assert_eq!(
+        queue.run("queue work jobs -g workers -P 3 -n 4 -- cat"),
+        "job".repeat(4)
+    );
+}
+
+#[test]
+fn headers_and_the_timestamp_are_in_the_environment() {
+    let (queue, before) = (Queue::start(&[]), Timestamp::now().0);
+    queue.write(
+        "k",
+        &[
+            ("trace-id", "$(a) b"),
+            ("x=y", "1"),
+            ("nul", "\0"),
+            ("huge", &"h".repeat(200_000)),
+        ],
+    );
+    let mut worker = command(
+        &queue.broker.address.to_string(),
+        "queue work jobs -g workers -n 1 -- env",
+    );
+    let output = worker.env("KLAMM_HEADER_STALE", "1").output().unwrap();
+    let environment = String::from_utf8(output.stdout).unwrap();
+    let headers = Vec::from_iter(
+        environment
+            .lines()
+            .filter(|line| line.starts_with("KLAMM_HEADER_")),
+    );
+    assert_eq!(
+        headers,
+        ["KLAMM_HEADER_TRACE_ID=$(a) b", "KLAMM_HEADER_X_Y=1"]
+    );
+    let timestamp = environment
+        .lines()
+        .find_map(|line| line.strip_prefix("KLAMM_TIMESTAMP="));
+    assert!((before..=Timestamp::now().0).contains(&timestamp.unwrap().parse().unwrap()));
+    assert!(
+        String::from_utf8_lossy(&output.stderr)
+            .contains("runs without KLAMM_HEADER_NUL and other headers")
+    );
+}
+
+#[test]
+fn values_are_decoded_by_their_schema_and_a_missing_registry_costs_no_attempt() {
+    let (queue, dir) = (Queue::start(&[]), tempfile::tempdir().unwrap());
+    let (schema, registry) = (
+        dir.path().join("job.avsc"),
+        format!("--registry http://{}", http_address(&queue.broker)),
+    );
+    fs::write(
+        &schema,
+        r#"{"type":"record","name":"Job","fields":[{"name":"n","type":"int"}]}"#,
+    )
+    .unwrap();
+    queue.run(&format!(
+        "schema register jobs-value {} {registry}",
+        schema.display()
+    ));
+    queue.broker.connect().append(
+        TOPIC,
+        &[&b"\0\0\0\0\x01\x0e"[..], b"\0\0\0\0\x01", b"plain"],
+    );
+    let work = |registry| {
+        queue.try_run(&format!("queue work jobs -g workers --decode --until-empty {registry} -- sh -c echo $KLAMM_DELIVERY_COUNT $(cat)"))
+    };
+    let nowhere = format!("--registry http://{}", klamm_harness::node::free_address());
+    assert!(work(&nowhere).unwrap_err().contains("--registry"));
+    assert_eq!(work(&registry).unwrap(), "1 {\"n\":7}\n1 plain\n");
+    assert_eq!(queue.described()["dead_letters"], 1);
 }

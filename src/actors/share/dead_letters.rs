@@ -17,7 +17,9 @@ use klamm_engine::metadata::change::Change;
 use klamm_engine::metadata::{Topic, TopicConfig};
 use klamm_engine::replica::Acks;
 use klamm_engine::share::{Cause, DeadLetters};
-use klamm_model::queue::{DEAD_LETTER_HEADER_PREFIX, DELAY_HEADER, DELIVER_AT_HEADER};
+use klamm_model::queue::{
+    ADDRESSEE_HEADER, DEAD_LETTER_HEADER_PREFIX, DELAY_HEADER, DELIVER_AT_HEADER,
+};
 use klamm_model::{Backoff, ErrorCode, Offset, PartitionId, Refusal, Timestamp, TopicId, Uptime};
 use klamm_protocol::Records;
 use klamm_protocol::peer::Kind;
@@ -101,6 +103,13 @@ impl Place {
         };
         let count = failures.partition_point(|it| it.0 < end);
         let (count, batch) = decoding(move || letters.build(chunk, &failures[..count])).await?;
+        if batch.len() > self.shares.resources.batch_bytes_max {
+            let message = format!(
+                "a letter of {} bytes exceeds a listener's frame_bytes_max",
+                batch.len()
+            );
+            return Err(Refusal::new(ErrorCode::MessageTooLarge, message));
+        }
         let target = topic.partition_id(id.partition % topic.partitions.len() as i32);
         match image
             .partition(target)
@@ -140,8 +149,8 @@ impl Place {
 }
 
 impl Letters {
-    /// A batch for the first of these failures, and their number. A record that is gone, or too large even when it is compressed,
-    /// gets a letter with only its origin.
+    /// A batch for the first of these failures, and their number. A record that is gone gets a letter with only its origin.
+    /// A single letter may exceed the topic's `max.message.bytes`, since its headers must not cost a job its payload.
     fn build(
         mut self,
         chunk: Option<Chunk>,
@@ -166,18 +175,14 @@ impl Letters {
                 }
             }
         }
-        let count = self.builder.len();
-        let codec = if self.builder.size() > self.bytes_max {
-            Codec::Gzip
-        } else {
-            Codec::None
+        let codec = match self.builder.size() > self.bytes_max {
+            true => Codec::Zstd,
+            false => Codec::None,
         };
-        match self.builder.build(codec, ProducerStamp::NONE)? {
-            batch if batch.len() > self.bytes_max && chunk.is_some() => {
-                self.build(None, &failures[..1])
-            }
-            batch => Ok((count, batch)),
-        }
+        Ok((
+            self.builder.len(),
+            self.builder.build(codec, ProducerStamp::NONE)?,
+        ))
     }
 
     /// Returns `false` if the batch has other letters, and no room for this one.
@@ -209,7 +214,7 @@ impl Letters {
         let own = record
             .iter()
             .flat_map(|it| it.headers.iter())
-            .filter(|it| ![DELAY_HEADER, DELIVER_AT_HEADER].contains(&it.key));
+            .filter(|it| ![ADDRESSEE_HEADER, DELAY_HEADER, DELIVER_AT_HEADER].contains(&it.key));
         let headers = Vec::from_iter(own.chain(added.iter().map(|(key, value)| Header {
             key,
             value: Some(value.as_bytes()),

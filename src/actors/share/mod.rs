@@ -81,6 +81,8 @@ pub struct ShareResources {
     pub registry: Registry,
     /// In messages, of each actor.
     pub mailbox_capacity: usize,
+    /// The largest batch that can be replicated and fetched.
+    pub batch_bytes_max: usize,
 }
 
 /// Reaches this node's share-partitions, and the share coordinators of all nodes.

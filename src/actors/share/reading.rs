@@ -16,8 +16,9 @@ use super::actor::Place;
 use crate::partition::{AbortedTransactions, FirstBatch, Read, ReadFrom, Reader};
 use klamm_engine::metadata::TopicConfig;
 use klamm_engine::share::{ScanRules, Scanned};
+use klamm_model::queue::ADDRESSEE_HEADER;
 use klamm_model::{ErrorCode, Isolation, Offset, Refusal, lock};
-use klamm_record::{Batch, BatchHeader, RecordError};
+use klamm_record::{Batch, BatchHeader, RecordError, RecordView};
 use klamm_remote::RECORDS_BYTES_MAX;
 
 /// The size of a read for new records, unless the node has many share-partitions.
@@ -37,6 +38,7 @@ pub(super) struct Chunk {
     pub bytes: Bytes,
     /// Never empty.
     batches: Vec<(BatchHeader, Range<usize>)>,
+    isolation: Isolation,
     aborted: Option<AbortedTransactions>,
     _memory: OwnedSemaphorePermit,
 }
@@ -91,68 +93,93 @@ impl Chunk {
             .filter(|(it, _)| it.base_offset <= offset)
     }
 
-    fn scan(&self, rules: ScanRules) -> Result<Vec<Scanned>, RecordError> {
+    /// `None` if it has records for this group alone, and the read hasn't told whether they are committed.
+    fn scan(&self, group: &str, rules: ScanRules) -> Result<Option<Vec<Scanned>>, RecordError> {
         let start = self.batches[0].0.base_offset;
         let aborted = self
             .aborted
             .as_ref()
-            .map(|it| it.batches(start, self.end()));
-        let is_aborted = |header| aborted.as_ref().is_some_and(|it| it.contains(header));
-        let mut found = Vec::new();
-        for (header, range) in &self.batches {
-            if header.record_count == 0 {
-                continue;
-            }
-            let is_hidden = header.attributes.is_control() || is_aborted(header);
-            match !is_hidden && needs_records(rules, header) {
-                true => found.extend(scan_records(rules, self.bytes.slice(range.clone()))?),
-                false => found.push(Scanned {
-                    offsets: header.base_offset..header.next_offset(),
+            .map(|all| all.batches(start, self.end()));
+        let mut found = Vec::<Scanned>::new();
+        for (header, range) in self
+            .batches
+            .iter()
+            .filter(|(header, _)| header.record_count > 0)
+        {
+            let is_aborted = aborted
+                .as_ref()
+                .is_some_and(|aborted| aborted.contains(header));
+            let is_hidden = header.attributes.is_control()
+                || (is_aborted && rules.isolation == Isolation::ReadCommitted);
+            if is_hidden || !needs_records(rules, header) {
+                let offsets = header.base_offset..header.next_offset();
+                found.push(Scanned {
+                    offsets,
                     is_hidden,
                     due: None,
                     key: None,
-                }),
+                });
+                continue;
             }
-        }
-        Ok(found)
-    }
-}
-
-/// Otherwise the header is enough. It doesn't say which records compaction has removed.
-fn needs_records(rules: ScanRules, header: &BatchHeader) -> bool {
-    rules.reads_delays || rules.reads_keys || header.record_count <= header.last_offset_delta
-}
-
-fn scan_records(rules: ScanRules, batch: Bytes) -> Result<Vec<Scanned>, RecordError> {
-    let mut found = Vec::<Scanned>::new();
-    for record in &Batch::parse(batch)?.records(RECORDS_BYTES_MAX)? {
-        let record = record?;
-        // An invalid header is older than the topic's config.
-        let due = record
-            .due(record.timestamp, DELAY_MS_MAX)
-            .ok()
-            .flatten()
-            .filter(|_| rules.reads_delays);
-        let key = record
-            .key
-            .filter(|_| rules.reads_keys)
-            .map(|it| NonZeroU64::MIN | KEY_HASHER.hash_one(it));
-        let offsets = record.offset..record.offset + 1;
-        match found.last_mut() {
-            Some(last)
-                if (last.offsets.end, last.due, last.key.or(key)) == (offsets.start, due, None) =>
+            let first = found.len();
+            for record in
+                &Batch::parse(self.bytes.slice(range.clone()))?.records(RECORDS_BYTES_MAX)?
             {
-                last.offsets.end = offsets.end
+                let record = record?;
+                let is_hidden = match addressee(header, &record) {
+                    None => false,
+                    Some(other) if other != group.as_bytes() => true,
+                    Some(_) if self.isolation == Isolation::ReadUncommitted => return Ok(None),
+                    Some(_) => is_aborted,
+                };
+                let next = scanned(rules, &record, is_hidden);
+                match found[first..].last_mut() {
+                    Some(last) if continues(last, &next) => last.offsets.end = next.offsets.end,
+                    _ => found.push(next),
+                }
             }
-            _ => found.push(Scanned {
-                offsets,
-                is_hidden: false,
-                due,
-                key,
-            }),
         }
+        Ok(Some(found))
     }
-    Ok(found)
+}
+
+/// Otherwise the batch's header is enough. It doesn't say which records compaction has removed.
+fn needs_records(rules: ScanRules, header: &BatchHeader) -> bool {
+    let may_have_addressees =
+        header.attributes.is_transactional() && !header.attributes.is_control();
+    rules.reads_delays
+        || rules.reads_keys
+        || may_have_addressees
+        || header.record_count <= header.last_offset_delta
+}
+
+/// The only group that gets a redriven record.
+fn addressee<'a>(batch: &BatchHeader, record: &RecordView<'a>) -> Option<&'a [u8]> {
+    let headers = batch
+        .attributes
+        .is_transactional()
+        .then(|| record.headers.iter())?;
+    headers
+        .filter(|header| header.key == ADDRESSEE_HEADER)
+        .last()?
+        .value
+}
+
+fn scanned(rules: ScanRules, record: &RecordView<'_>, is_hidden: bool) -> Scanned {
+    // An invalid header is older than the topic's config.
+    let due = record.due(record.timestamp, DELAY_MS_MAX).ok().flatten();
+    let key = record.key.filter(|_| rules.reads_keys);
+    Scanned {
+        offsets: record.offset..record.offset + 1,
+        is_hidden,
+        due: due.filter(|_| rules.reads_delays),
+        key: key.map(|key| NonZeroU64::MIN | KEY_HASHER.hash_one(key)),
+    }
+}
+
+fn continues(last: &Scanned, next: &Scanned) -> bool {
+    (last.offsets.end, last.is_hidden, last.due) == (next.offsets.start, next.is_hidden, next.due)
+        && last.key.or(next.key).is_none()
 }
 
 impl Place {
@@ -167,20 +194,31 @@ impl Place {
             true => self.scan_bytes().min(DELAYED_SCAN_BYTES_MAX),
             false => self.scan_bytes(),
         };
-        let request = || Read {
-            bytes_max,
-            reader: Some(Reader::new(more)),
-            ..self.request(offset, rules.isolation)
-        };
-        let Some(chunk) = self.read(request).await? else {
-            return Ok(None);
-        };
-        let is_slow = chunk.batches.iter().any(|(it, _)| needs_records(rules, it));
-        let scan = move || chunk.scan(rules).map(|found| Some((chunk, found)));
-        match is_slow {
-            true => decoding(scan).await,
-            false => scan().map_err(undecodable),
+        // An interrupted redrive must not reach a group that otherwise reads uncommitted records.
+        for isolation in [rules.isolation, Isolation::ReadCommitted] {
+            let request = || Read {
+                bytes_max,
+                reader: Some(Reader::new(more)),
+                ..self.request(offset, isolation)
+            };
+            let Some(chunk) = self.read(request).await? else {
+                break;
+            };
+            let is_slow = chunk
+                .batches
+                .iter()
+                .any(|(header, _)| needs_records(rules, header));
+            let group = self.group.clone();
+            let scan = move || Ok(chunk.scan(&group, rules)?.map(|found| (chunk, found)));
+            let found = match is_slow {
+                true => decoding(scan).await?,
+                false => scan().map_err(undecodable)?,
+            };
+            if found.is_some() {
+                return Ok(found);
+            }
         }
+        Ok(None)
     }
 
     /// Reads the batch with this offset again, and more of the log if several records are needed. `None` if it is deleted.
@@ -239,9 +277,12 @@ impl Place {
 
     async fn read(&self, request: impl Fn() -> Read) -> Result<Option<Chunk>, Refusal> {
         let log = self.log();
-        let (reply, offset, bytes_max) = loop {
+        let (reply, offset, bytes_max, isolation) = loop {
             let mut read @ Read {
-                offset, bytes_max, ..
+                offset,
+                bytes_max,
+                isolation,
+                ..
             } = request();
             // This wakes no sleeping replica.
             if log.read_at_end(&mut read).is_some() {
@@ -249,7 +290,7 @@ impl Place {
             }
             match log.read(read).await? {
                 (_, Some(download)) => download.await,
-                (reply, None) => break (reply, offset, bytes_max),
+                (reply, None) => break (reply, offset, bytes_max, isolation),
             }
         };
         let plan = match reply.found {
@@ -273,6 +314,7 @@ impl Place {
         Ok((!batches.is_empty()).then_some(Chunk {
             bytes,
             batches,
+            isolation,
             aborted: reply.aborted,
             _memory,
         }))

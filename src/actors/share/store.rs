@@ -50,7 +50,18 @@ impl Place {
                 ));
             }
         };
-        let (config, rules) = self.configs(&self.shares.image());
+        // With outdated configs, the group could skip the records that exist.
+        let image = match summary.start {
+            Offset::NONE => self
+                .shares
+                .resources
+                .controller
+                .current_image()
+                .await
+                .or(Err(ErrorCode::NotLeaderOrFollower))?,
+            _ => self.shares.image(),
+        };
+        let (config, rules) = self.configs(&image);
         let claim = Operation::Claim {
             partition,
             seen: summary.fence,

@@ -185,6 +185,7 @@ handlers! {
     OffsetDelete => groups::offset_delete(coordinators),
     OffsetFetch => groups::offset_fetch(coordinators),
     OffsetForLeaderEpoch => records::offset_for_leader_epoch(replicas),
+    PrepareQueue => queues::prepare_queue,
     PushTelemetry => client_metrics::push_telemetry,
     ReadmitVoter => cluster::readmit_voter(cluster),
     RemoveRaftVoter => cluster::remove_raft_voter(cluster),

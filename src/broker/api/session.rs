@@ -16,7 +16,7 @@ use crate::queues::sessions::ConnectionShareSessions;
 use crate::transactions::temporary_ids::TemporaryIds;
 use crate::{ApiContext, ConnectionFetchSession};
 use klamm_engine::transaction::ConnectionId;
-use klamm_model::{Caller, Operation, Principal, Refusal, Resource, TransactionVersion};
+use klamm_model::{Caller, Operation, Principal, Refusal, Resource, TransactionVersion, Uptime};
 use klamm_protocol::{ApiKey, Encoding};
 use klamm_security::Guard;
 use klamm_security::authentication::{Identity, ListenerSettings};
@@ -193,6 +193,11 @@ impl Session {
 
     pub(crate) fn client_id(&self) -> Arc<str> {
         self.client.id.borrow().clone()
+    }
+
+    /// Until when the client may hold records of a queue. The end of the connection would release them.
+    pub fn locks_end(&self) -> Rc<Cell<Uptime>> {
+        self.share_sessions.locks_end.clone()
     }
 
     /// Enforces the client's quotas.

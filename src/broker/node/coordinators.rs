@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tokio_util::sync::CancellationToken;
 
+use super::broker_settings::largest_batch;
 use klamm_actors::coordinator::CoordinatorSettings;
 use klamm_actors::group_coordinator::{GroupCoordinators, GroupCore, forget_deleted_topics};
 use klamm_actors::peer::Peers;
@@ -70,6 +71,7 @@ pub fn start_coordinators(
         peers,
         registry: resources.registry.clone(),
         mailbox_capacity: resources.settings.mailbox_capacity,
+        batch_bytes_max: largest_batch(config).0,
     });
     let settings = host.settings(
         Kind::ShareCoordinator,

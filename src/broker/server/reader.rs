@@ -22,6 +22,8 @@ use tokio::time::{Instant, timeout_at};
 use super::budget::{Reservation, UNBUDGETED_BYTES};
 use super::silent::SilentGuard;
 use super::socket::SocketReader;
+use klamm_api::Session;
+use klamm_model::Uptime;
 use klamm_protocol::frame::{FRAME_LENGTH_BYTES, FrameError, split_frame};
 use klamm_security::quotas::Throttle;
 
@@ -131,7 +133,7 @@ pub fn arrivals(
     silent: Rc<Cell<Option<SilentGuard>>>,
     in_flight: Arc<Semaphore>,
     reservation: Rc<Reservation>,
-    throttle: Rc<Throttle>,
+    session: &Session,
 ) -> impl Stream<Item = Arrival> {
     let reader = Reader {
         socket,
@@ -140,7 +142,8 @@ pub fn arrivals(
         silent,
         in_flight,
         reservation,
-        throttle,
+        throttle: session.throttle().clone(),
+        locks_end: session.locks_end(),
         large: None,
         buffer: BytesMut::new(),
         frames: VecDeque::new(),
@@ -165,6 +168,7 @@ struct Reader {
     in_flight: Arc<Semaphore>,
     reservation: Rc<Reservation>,
     throttle: Rc<Throttle>,
+    locks_end: Rc<Cell<Uptime>>,
     large: Option<LargeFrame>,
     buffer: BytesMut,
     /// Complete frames that aren't returned yet.
@@ -355,8 +359,10 @@ impl Reader {
             if let Ok(ready) = timeout_at(deadline, self.socket.readable()).await {
                 return Ok(ready?);
             }
-            // A client that waits for a response, or for the end of a pause, isn't idle.
-            if frame_start.is_none() && !self.awaits_response() && !self.must_pause() {
+            // A client isn't idle while it waits for a response or the end of a pause, or works on a queue's records.
+            let is_busy =
+                self.awaits_response() || self.must_pause() || Uptime::now() < self.locks_end.get();
+            if frame_start.is_none() && !is_busy {
                 return Err(Ended::Idle);
             }
         }

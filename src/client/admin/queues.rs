@@ -1,10 +1,18 @@
 //! Share groups: their members, and what they have yet to do.
 
+use std::time::Duration;
+
 use super::{Admin, GroupMember, check_code, check_partition, members, only_result};
+use crate::coordinator::Retries;
 use crate::{ClientError, GroupOffsets};
 use klamm_model::{ErrorCode, Offset};
 use klamm_protocol::alter_share_group_offsets as alter;
-use klamm_protocol::{describe_share_group_offsets as offsets, share_group_describe as describe};
+use klamm_protocol::{
+    describe_share_group_offsets as offsets, prepare_queue, share_group_describe as describe,
+};
+
+/// A share coordinator may be failing over.
+const PREPARE_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// A share group.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -68,6 +76,32 @@ impl Admin {
             members: members.collect(),
             partitions: self.queue_partitions(group).await?,
         }))
+    }
+
+    /// Gives a share group that hasn't read anything yet the configs of `klamm queue work`, unless it has others.
+    #[doc(hidden)]
+    pub async fn prepare_queue(
+        &self,
+        group: &str,
+        topic: &str,
+    ) -> Result<prepare_queue::Response, ClientError> {
+        let request = prepare_queue::Request {
+            group_id: group.into(),
+            topic: topic.into(),
+        };
+        let prepare = async || {
+            let mut response = self.change::<prepare_queue::Api>(&request).await?;
+            check_code(
+                "the broker",
+                "PrepareQueue",
+                response.error_code,
+                response.error_message.take(),
+            )?;
+            Ok(response)
+        };
+        Retries::new(&self.client, PREPARE_TIME_MAX)
+            .run(prepare)
+            .await
     }
 
     /// Sets the start offsets of a share group without members, and creates it if it doesn't exist. All records from there on

@@ -161,6 +161,15 @@ impl QueueConsumer {
         outcome
     }
 
+    /// Waits until the connection ends that holds this record's lock. Other members may have the record from then on. Only a
+    /// renewal shows that its partition has another leader. Cancelling this call does no harm.
+    pub async fn locks_lost(&self, record: &QueueRecord) -> ClientError {
+        match self.sessions.get(&record.broker) {
+            Some(session) => session.connection.loss().await,
+            None => no_session(),
+        }
+    }
+
     /// Releases the records that it still holds, and leaves the group.
     pub async fn close(self) {
         for session in self.sessions.into_values() {
@@ -175,15 +184,7 @@ impl QueueConsumer {
         offsets: Offsets,
         kind: AcknowledgeType,
     ) -> Result<(), ClientError> {
-        let lost = || {
-            ClientError::refused(
-                "the leader",
-                "ShareAcknowledge",
-                ErrorCode::ShareSessionNotFound,
-                "the locks have ended with the connection".into(),
-            )
-        };
-        let mut session = self.sessions.remove(&broker).ok_or_else(lost)?;
+        let mut session = self.sessions.remove(&broker).ok_or_else(no_session)?;
         let outcome = session.acknowledge(offsets, kind).await?;
         self.sessions.insert(broker, session);
         outcome
@@ -311,7 +312,9 @@ impl QueueConsumer {
 
     async fn pause_after(&mut self, error: ClientError) -> Result<(), ClientError> {
         self.fetches_since_failure = 0;
-        if !error.is_retriable()
+        // Kafka's code for a partition that the group doesn't know yet. It will after the next heartbeat.
+        let is_early = error.code() == Some(ErrorCode::UnknownServerError);
+        if !(error.is_retriable() || is_early)
             || self
                 .failing_since
                 .get_or_insert_with(Instant::now)
@@ -325,4 +328,14 @@ impl QueueConsumer {
         self.refreshed = Instant::now();
         Ok(())
     }
+}
+
+fn no_session() -> ClientError {
+    let reason = "the locks have ended with the connection".into();
+    ClientError::refused(
+        "the leader",
+        "ShareAcknowledge",
+        ErrorCode::ShareSessionNotFound,
+        reason,
+    )
 }

@@ -20,7 +20,7 @@ pub(super) type Offsets = BTreeMap<PartitionId, BTreeSet<Offset>>;
 
 #[derive(Debug)]
 pub(super) struct Session {
-    connection: Arc<Connection>,
+    pub connection: Arc<Connection>,
     member: Arc<Member>,
     epoch: i32,
     partitions: BTreeSet<PartitionId>,

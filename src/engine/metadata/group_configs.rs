@@ -44,6 +44,18 @@ pub(super) static UNUSED_KEYS: &[ConfigKey] = &[
         ..ASSIGNMENT_INTERVAL
     },
     ConfigKey {
+        name: "consumer.assignor.offload.enable",
+        ..OFFLOAD
+    },
+    ConfigKey {
+        name: "share.assignor.offload.enable",
+        ..OFFLOAD
+    },
+    ConfigKey {
+        name: "streams.assignor.offload.enable",
+        ..OFFLOAD
+    },
+    ConfigKey {
         name: "streams.num.warmup.replicas",
         doc: "The most warm-up tasks of a streams group.",
         ..ASSIGNMENT_INTERVAL
@@ -56,6 +68,14 @@ const ASSIGNMENT_INTERVAL: ConfigKey = ConfigKey {
     broker_synonym: "",
     doc: "The least time between two assignments.",
     valid: Valid::AtLeast(0),
+};
+const OFFLOAD: ConfigKey = ConfigKey {
+    name: ".assignor.offload.enable",
+    kind: ConfigKind::Boolean,
+    default: "true",
+    broker_synonym: "",
+    doc: "Whether another thread computes assignments.",
+    valid: Valid::TrueOrFalse,
 };
 
 static HEARTBEAT_INTERVAL: ConfigKey = ConfigKey {
@@ -195,6 +215,11 @@ fn check_heartbeat_fits(
 pub(super) fn is_newer_group_config(name: &str) -> bool {
     let mut keys = streams::GROUP_KEYS.iter().copied().chain(UNUSED_KEYS);
     share::is_queue_config(name) || keys.any(|key| [key.name, key.broker_synonym].contains(&name))
+}
+
+/// Whether this is a config of groups that builds before 0.5.0 refuse.
+pub(super) fn is_offload_config(name: &str) -> bool {
+    name.ends_with(OFFLOAD.name)
 }
 
 impl ConfigKey {

@@ -2,7 +2,7 @@
 
 use super::ConfigKey;
 use super::valid_value::{ConfigKind, Valid};
-use klamm_model::queue::{DEAD_LETTER_TOPIC_CONFIG, OFFSET_RESET_CONFIG};
+use klamm_model::queue::{DEAD_LETTER_TOPIC_CONFIG, OFFSET_RESET_CONFIG, RENEWALS_CONFIG};
 
 /// The topic config that lets share groups write dead letters to it.
 pub const TAKES_DEAD_LETTERS: &str = "errors.deadletterqueue.group.enable";
@@ -124,7 +124,7 @@ pub static LOCK_DURATION: ConfigKey = ConfigKey {
     valid: Valid::Between(1_000, 3_600_000),
 };
 pub static RENEWALS: ConfigKey = ConfigKey {
-    name: "share.renew.acknowledge.enable",
+    name: RENEWALS_CONFIG,
     kind: ConfigKind::Boolean,
     default: "true",
     broker_synonym: "",

@@ -143,6 +143,14 @@ impl MetadataImage {
         found.map_or(Ok(()), |(_, reason)| refuse(reason.into()))
     }
 
+    /// Whether the brokers would create `dlq.GROUP` for a group of exactly this name.
+    pub fn may_create_dead_letter_topic_of(&self, group: &str) -> bool {
+        let name = format!("dlq.{group}");
+        name.parse::<TopicName>().is_ok()
+            && self.topic_by_name(&name).is_none()
+            && is_true(self.cluster_value(&CREATES_TOPICS))
+    }
+
     /// A topic for the dead letters of `source`, unless the brokers may not create one. Its records never expire.
     pub fn new_dead_letter_topic(
         &self,

@@ -280,6 +280,13 @@ impl SharePartition {
                     AcknowledgeType::Accept => self.change(run, RecordState::Finished),
                     AcknowledgeType::Reject => self.give_up(run, Cause::Rejected),
                     AcknowledgeType::Renew => self.lock(now, holder, run),
+                    AcknowledgeType::Return => {
+                        let deliveries = run.deliveries - 1;
+                        self.change(
+                            Run { deliveries, ..run },
+                            RecordState::Available(deliveries, None),
+                        );
+                    }
                     _ => self.retry(run, self.backoff(now, run)),
                 }
             }

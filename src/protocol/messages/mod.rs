@@ -79,6 +79,7 @@ pub mod offset_commit;
 pub mod offset_delete;
 pub mod offset_fetch;
 pub mod offset_for_leader_epoch;
+pub mod prepare_queue;
 pub mod produce;
 pub mod push_telemetry;
 pub mod readmit_voter;

@@ -2,7 +2,7 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 
-use super::compression::compress;
+use super::compression::{Compression, compress};
 use super::{Attributes, BatchHeader, Codec, RecordError};
 use klamm_model::{LeaderEpoch, Offset, ProducerIdentity, Timestamp};
 use klamm_wire::varint;
@@ -178,7 +178,12 @@ impl BatchBuilder {
             codec => {
                 let mut compressed = Vec::with_capacity(self.buffer.len());
                 compressed.resize(BatchHeader::LEN, 0);
-                compress(codec, &self.buffer[BatchHeader::LEN..], &mut compressed)?;
+                let records = &self.buffer[BatchHeader::LEN..];
+                let compression = match self.count {
+                    1 => Compression::for_one_record(codec, records.len()),
+                    _ => codec.into(),
+                };
+                compress(compression, records, &mut compressed)?;
                 self.buffer.clear();
                 BytesMut::from(Bytes::from(compressed))
             }

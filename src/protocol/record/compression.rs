@@ -24,6 +24,8 @@ const GZIP_LEVEL: i32 = 6;
 const GZIP_MAGIC: &[u8] = &[0x1f, 0x8b, 8];
 /// Level 1 compresses lines of text nearly as well as Kafka's default of 3, in half the time.
 const ZSTD_LEVEL: i32 = 1;
+/// That level finds no repetitions that are further apart.
+const ZSTD_WINDOW_BYTES: usize = 512 << 10;
 /// The maximum window of a zstd frame, as a power of 2. Levels 20 to 22 of the reference implementation need it, and
 /// Kafka's clients read no larger one. The decoder reserves this memory, but uses only as much as the records fill.
 const ZSTD_WINDOW_LOG_MAX: u32 = 27;
@@ -63,6 +65,15 @@ pub struct Compression {
     pub codec: Codec,
     /// The codec's own number for a level. `None` selects the level of [`BatchBuilder`](crate::BatchBuilder).
     pub level: Option<i32>,
+}
+
+impl Compression {
+    /// A record can't be split, so a large record gets the level with which Kafka's clients have fitted it into its topic.
+    pub(super) fn for_one_record(codec: Codec, bytes: usize) -> Compression {
+        let level = (codec == Codec::Zstd && bytes > ZSTD_WINDOW_BYTES)
+            .then_some(zstd::DEFAULT_COMPRESSION_LEVEL);
+        Compression { codec, level }
+    }
 }
 
 impl From<Codec> for Compression {

@@ -138,6 +138,11 @@ pub trait Platform: Sync {
     /// Makes the kernel send a signal to the command's process when the thread that spawns it ends, even by SIGKILL.
     fn signal_when_orphaned(&self, _command: &mut Command, _signal: Signal) {}
 
+    /// A new file without a name that needs no file system. Programs that this process starts don't inherit it.
+    fn memory_file(&self) -> Option<File> {
+        None
+    }
+
     /// Whether the process that started this one is known to have exited.
     fn is_orphan(&self) -> bool {
         false

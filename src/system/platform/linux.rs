@@ -18,9 +18,9 @@ use std::path::Path;
 use std::process::Command;
 
 use rustix::fs::{
-    Advice, AtFlags, CWD, FallocateFlags, FsWord, Mode, OFlags, RenameFlags, StatFs, StatxFlags,
-    fadvise, fallocate, fcntl_getfl, fcntl_setfl, fstatfs, open, renameat_with, sendfile, statfs,
-    statx, syncfs,
+    Advice, AtFlags, CWD, FallocateFlags, FsWord, MemfdFlags, Mode, OFlags, RenameFlags, StatFs,
+    StatxFlags, fadvise, fallocate, fcntl_getfl, fcntl_setfl, fstatfs, memfd_create, open,
+    renameat_with, sendfile, statfs, statx, syncfs,
 };
 use rustix::io::{Errno, ReadWriteFlags, pread, preadv2, retry_on_intr};
 use rustix::net::sockopt::set_tcp_congestion;
@@ -165,6 +165,12 @@ impl Platform for Linux {
 
     fn is_only_user(&self, file: &File) -> bool {
         raw::can_lease(file)
+    }
+
+    fn memory_file(&self) -> Option<File> {
+        memfd_create("klamm", MemfdFlags::CLOEXEC)
+            .ok()
+            .map(File::from)
     }
 
     fn signal_when_orphaned(&self, command: &mut Command, signal: Signal) {

@@ -1,7 +1,6 @@
 //! `klamm queue`: topics as queues of jobs, which share groups work through.
 
 mod describe;
-mod program;
 mod redrive;
 mod work;
 

@@ -1,7 +1,7 @@
 //! A simulated leader: its members, its log, and its link to the coordinator.
 
 use klamm::engine::share::Effect;
-use klamm::model::queue::AcknowledgeType::{Accept, Reject, Release};
+use klamm::model::queue::AcknowledgeType::{Accept, Reject, Release, Return};
 
 use super::*;
 
@@ -336,7 +336,8 @@ impl World {
 
     fn acknowledge(&mut self, leader: &mut Leader) -> Check {
         for (offset, (holder, until)) in leader.held.clone() {
-            let Some(&kind) = [Accept, Accept, Release, Reject].get(self.rng.below(10)) else {
+            let Some(&kind) = [Accept, Accept, Release, Reject, Return].get(self.rng.below(10))
+            else {
                 continue;
             };
             leader.held.remove(&offset);

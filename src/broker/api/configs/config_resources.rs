@@ -178,7 +178,7 @@ fn group_changes(group: &str, configs: impl Configs) -> Result<GroupConfigChange
 }
 
 /// The brokers write dead letters with their own rights, so whoever chooses the topic needs those.
-fn require_for_dead_letters(
+pub fn require_for_dead_letters(
     cluster: &Cluster,
     session: &Session,
     group: &GroupConfigChanges,

@@ -3,6 +3,7 @@
 pub mod alter_share_group_offsets;
 pub mod delete_share_group_offsets;
 pub mod describe_share_group_offsets;
+pub mod prepare_queue;
 pub mod sessions;
 pub mod share_acknowledge;
 pub mod share_fetch;

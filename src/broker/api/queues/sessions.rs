@@ -3,6 +3,7 @@
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 
@@ -10,7 +11,7 @@ use crate::{Coordinators, Session, invalid};
 use klamm_actors::share::Shares;
 use klamm_engine::share::{Familiarity, Holder};
 use klamm_engine::transaction::ConnectionId;
-use klamm_model::{ErrorCode, Operation, PartitionId, Principal, Refusal, Resource, lock};
+use klamm_model::{ErrorCode, Operation, PartitionId, Principal, Refusal, Resource, Uptime, lock};
 use klamm_protocol::share_fetch::{CLOSE_EPOCH, OPEN_EPOCH};
 
 const SESSIONS_MAX: usize = 10_000;
@@ -101,6 +102,8 @@ pub(crate) struct ConnectionShareSessions {
     all: Arc<ShareSessions>,
     shares: Arc<Shares>,
     has_opened: Cell<bool>,
+    /// No lock of its sessions lasts longer.
+    pub locks_end: Rc<Cell<Uptime>>,
 }
 
 impl ConnectionShareSessions {
@@ -109,7 +112,14 @@ impl ConnectionShareSessions {
             all: coordinators.share_sessions.clone(),
             shares: coordinators.shares.clone(),
             has_opened: Cell::new(false),
+            locks_end: Rc::new(Cell::new(Uptime::MIN)),
         }
+    }
+
+    /// A response may have given or renewed locks of this duration.
+    pub fn note_locks(&self, lock_ms: i32) {
+        self.locks_end
+            .set(self.locks_end.get().max(Uptime::now() + lock_ms.into()));
     }
 
     /// A session that replaces another takes over its records.

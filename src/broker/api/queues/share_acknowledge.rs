@@ -49,8 +49,10 @@ async fn acknowledge(
         data.current_leader = leader_after(&mut leaders, data.error_code, id).unwrap_or_default();
         (id, data)
     });
+    let lock_ms = coordinators.cluster.image().share_lock_ms(&member.group);
+    session.share_sessions.note_locks(lock_ms);
     Ok(Response {
-        acquisition_lock_timeout_ms: coordinators.cluster.image().share_lock_ms(&member.group),
+        acquisition_lock_timeout_ms: lock_ms,
         responses: by_topic(results, |topic_id, partitions| TopicResponse {
             topic_id,
             partitions,

@@ -90,6 +90,7 @@ impl Fetch<'_> {
             false => (acknowledged.await, fetched.await),
         };
 
+        session.share_sessions.note_locks(lock_ms);
         let mut results = BTreeMap::<_, PartitionData>::new();
         for (id, result) in acknowledged {
             let data = results.entry(id).or_default();

@@ -68,7 +68,7 @@ impl Connection {
             silent.clone(),
             in_flight.clone(),
             reservation.clone(),
-            session.throttle().clone(),
+            &session,
         );
         Connection::create(|actor| {
             actor.add_stream(arrivals);

@@ -22,7 +22,7 @@ pub struct List {
 /// Show a share group's members, and its unfinished, locked and delayed records
 ///
 /// LOCKED and DELAYED are parts of UNFINISHED, and have a dash where they are unknown. Dead letters
-/// are counted from the group's last redrive on.
+/// count until they are redriven.
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// The group's ID
@@ -110,7 +110,7 @@ async fn describe(admin: &Admin, group: &str) -> Result<Option<Described>, CliEr
     // They need further rights.
     let dead = DeadLetters::of(admin, group).await.ok().flatten();
     let count = match &dead {
-        Some(dead) => dead.count(admin).await.ok(),
+        Some(dead) => dead.count().await.ok(),
         None => None,
     };
     Ok(Some(Described {

@@ -1,209 +1,105 @@
-//! `klamm queue redrive`: writes a share group's dead letters to their topics again.
+//! `klamm queue redrive`: returns a share group's dead letters to it.
 
-use std::collections::BTreeSet;
-use std::ops::Range;
+mod choice;
+mod round;
+
+use std::cell::Cell;
+use std::pin::pin;
+use std::time::Duration;
+
+use tokio::time::timeout;
 
 use crate::connection::Bootstrap;
 use crate::error::CliError;
 use crate::output::{counted, print, warn};
-use klamm_client::raw::Raw;
-use klamm_client::{Client, DeliveryFuture, Producer, ProducerConfig, ProducerRecord};
-use klamm_inspect::dead_letters::{DeadLetters, READ_BYTES, origin, redrive_group};
-use klamm_model::queue::{DEAD_LETTER_HEADER_PREFIX, DEAD_LETTER_TOPIC_CONFIG};
-use klamm_model::{KEEP_OFFSET, Offset};
-use klamm_protocol::offset_commit::{self, OffsetCommitRequestPartition, OffsetCommitRequestTopic};
-use klamm_record::RecordView;
+use crate::schema::{AvroJsonArg, RegistryAddress};
+use crate::signals::stop_signal;
+use choice::Chooser;
+use klamm_client::Client;
+use klamm_inspect::records::Condition;
+use klamm_record::Codec;
+use round::{Round, Stop};
+
+/// How long a signal waits for the open transaction, which would hold up the topic's readers until its timeout.
+const FAREWELL_MAX: Duration = Duration::from_secs(3);
+/// The most letters whose problems are printed.
+const PROBLEMS_SHOWN: usize = 10;
 
 /// Write a share group's dead letters to their topics again, so that it retries them
 ///
-/// All readers of those topics see the new records. The dead letters stay, but the next redrive skips
-/// them. Some may be written twice if it is interrupted, or if two run at once.
+/// Each letter returns once, even if the command is interrupted or runs twice at the same time. Other share groups
+/// skip the new records, but ordinary consumers see them. A letter that can't return stays dead, and makes the command
+/// fail after it has redriven the others.
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// The group's ID
     group: String,
-    /// Skip dead letters of partitions that the group no longer reads, instead of stopping there
+    /// Redrive only the letters that pass this filter, as in `klamm consume`; repeat the option to require several
+    #[arg(long = "filter", value_name = "FILTER")]
+    filters: Vec<Condition>,
+    /// Filter the bytes of keys and values, without their schemas
+    #[arg(long)]
+    raw: bool,
+    /// Give up the letters that lack their record, or are from partitions that the group no longer reads
     #[arg(long)]
     skip_unknown: bool,
+    #[command(flatten)]
+    avro_json: AvroJsonArg,
+    #[command(flatten)]
+    registry: RegistryAddress,
     #[command(flatten)]
     bootstrap: Bootstrap,
 }
 
-struct Redrive {
-    client: Client,
-    producer: Producer,
-    group: String,
-    /// Anybody who may write dead letters can name a topic in them, so only the group's own are believed.
-    sources: BTreeSet<(String, i32)>,
-    skip_unknown: bool,
-    written: u64,
+/// What outlasts a round.
+#[derive(Default)]
+struct Progress {
+    /// The letters in committed transactions.
+    redriven: Cell<u64>,
+    is_interrupted: Cell<bool>,
 }
 
-pub async fn run(
-    Args {
-        group,
-        skip_unknown,
-        bootstrap,
-    }: Args,
-) -> Result<(), CliError> {
-    let client = bootstrap.connect().await?;
-    let Some(queue) = client.admin().describe_queue(&group).await? else {
-        return Err(CliError::failed(format!("there is no share group {group}")));
+pub async fn run(args: Args) -> Result<(), CliError> {
+    let (client, progress) = (args.bootstrap.connect().await?, Progress::default());
+    let mut redriving = pin!(redrive(&args, &client, &progress));
+    let outcome = tokio::select! {
+        outcome = &mut redriving => outcome,
+        signal = stop_signal() => {
+            signal?;
+            progress.is_interrupted.set(true);
+            timeout(FAREWELL_MAX, redriving).await.unwrap_or(Err(CliError::Interrupted))
+        }
     };
-    let Some(dead) = DeadLetters::of(&client.admin(), &group).await? else {
-        return Err(CliError::failed(format!(
-            "{group} has no {DEAD_LETTER_TOPIC_CONFIG}"
-        )));
-    };
-    let mut config = ProducerConfig::default();
-    // The topics have accepted these records before.
-    config.record_bytes_max = config.buffer_bytes;
-    let mut redrive = Redrive {
-        producer: client.producer(config),
-        client,
-        group,
-        sources: queue
-            .partitions
-            .into_iter()
-            .map(|it| (it.topic, it.partition))
-            .collect(),
-        skip_unknown,
-        written: 0,
-    };
-    for (partition, offsets) in dead.partitions {
-        redrive.partition(&dead.topic, partition, offsets).await?;
+    if outcome.is_ok() || progress.redriven.get() > 0 {
+        print(&format!(
+            "redrove {}",
+            counted(progress.redriven.get(), "dead letter")
+        ))?;
     }
-    print(&format!(
-        "redrove {}",
-        counted(redrive.written, "dead letter")
-    ))
+    outcome
 }
 
-impl Redrive {
-    async fn partition(
-        &mut self,
-        topic: &str,
-        partition: i32,
-        mut offsets: Range<Offset>,
-    ) -> Result<(), CliError> {
-        // Without the right to remember its progress, it shouldn't begin.
-        self.commit(topic, partition, offsets.start).await?;
-        while !offsets.is_empty() {
-            let excerpt = self
-                .client
-                .admin()
-                .excerpt(&(topic.into(), partition), offsets.start, READ_BYTES)
-                .await?;
-            let (mut deliveries, mut failure) = (Vec::new(), None);
-            'excerpt: for batch in &excerpt.batches {
-                for record in &excerpt.records(batch)? {
-                    let record = record.map_err(|it| excerpt.corrupt(batch.header(), it))?;
-                    let offset = record.offset;
-                    if !offsets.contains(&offset) {
-                        continue;
-                    }
-                    match self.send(record).await {
-                        Ok(delivery) => deliveries.extend(delivery),
-                        Err(error) => {
-                            (offsets.end, failure) = (offset, Some(error));
-                            break 'excerpt;
-                        }
-                    }
-                }
-            }
-            for delivery in deliveries {
-                delivery
-                    .await
-                    .map_err(|it| CliError::failed(it.to_string()))?;
-                self.written += 1;
-            }
-            offsets.start = excerpt.next.min(offsets.end);
-            self.commit(topic, partition, offsets.start).await?;
-            failure.map_or(Ok(()), Err)?;
+async fn redrive(args: &Args, client: &Client, progress: &Progress) -> Result<(), CliError> {
+    let mut chooser = Chooser::new(args, &client.admin()).await?;
+    // Old consumers can't read zstd, so it is used only if a letter needs it.
+    let mut codec = Codec::None;
+    let problems = loop {
+        match Round::run(client, &args.group, codec, &mut chooser, progress).await {
+            Ok(problems) => break problems,
+            Err(Stop::NeedsCompression) => codec = Codec::Zstd,
+            Err(Stop::Failed(error)) => return Err(error),
         }
-        Ok(())
-    }
-
-    async fn send(&self, letter: RecordView<'_>) -> Result<Option<DeliveryFuture>, CliError> {
-        let field = |name| origin(&letter, name);
-        if field("group") != Some(&self.group) {
-            return Ok(None);
-        }
-        let source = || {
-            self.sources
-                .get(&(field("topic")?.into(), field("partition")?.parse().ok()?))
-        };
-        let name = || {
-            let [topic, partition, offset] =
-                ["topic", "partition", "offset"].map(|it| field(it).unwrap_or("?").escape_debug());
-            format!("the dead letter of offset {offset} of {topic}-{partition}")
-        };
-        let skip = |reason| {
-            warn(&format!("skipped {}: {reason}", name()));
-            Ok(None)
-        };
-        let (topic, partition) = match source() {
-            _ if field("record.omitted").is_some() => return skip("it lacks its record"),
-            Some(source) => source,
-            None if self.skip_unknown => return skip("the group doesn't read that partition"),
-            None => {
-                let advice = "If the topic was deleted, create it and start a worker";
-                let cause = format!("stopped at {}, which the group doesn't read", name());
-                return Err(CliError::failed(format!(
-                    "{cause}. {advice}; or use --skip-unknown"
-                )));
-            }
-        };
-        let own = letter.headers.iter();
-        let own = Vec::from_iter(own.filter(|it| !it.key.starts_with(DEAD_LETTER_HEADER_PREFIX)));
-        let record = ProducerRecord {
-            partition: Some(*partition),
-            key: letter.key,
-            value: letter.value,
-            headers: &own,
-            ..ProducerRecord::to(topic)
-        };
-        self.producer
-            .send(record)
-            .await
-            .map(Some)
-            .map_err(|it| CliError::failed(it.to_string()))
-    }
-
-    /// The offset never expires, or old dead letters would be redriven once more.
-    async fn commit(
-        &self,
-        topic: &str,
-        partition_index: i32,
-        committed_offset: Offset,
-    ) -> Result<(), CliError> {
-        let partitions = vec![OffsetCommitRequestPartition {
-            partition_index,
-            committed_offset,
-            committed_metadata: Some(KEEP_OFFSET.into()),
-            ..Default::default()
-        }];
-        let request = offset_commit::Request {
-            group_id: redrive_group(&self.group),
-            generation_id_or_member_epoch: -1,
-            topics: vec![OffsetCommitRequestTopic {
-                name: topic.into(),
-                partitions,
-                ..Default::default()
-            }],
-            ..Default::default()
-        };
-        let code =
-            |it: &offset_commit::Response| Some(it.topics.first()?.partitions.first()?.error_code);
-        let response = Raw(&self.client)
-            .call_coordinator::<offset_commit::Api>(&request.group_id, &request, code)
-            .await?;
-        match code(&response).filter(|it| !it.is_ok()) {
-            Some(code) => Err(CliError::failed(format!(
-                "can't commit to group {}: {code}",
-                request.group_id
-            ))),
-            None => Ok(()),
-        }
+    };
+    chooser.report_misses();
+    problems
+        .iter()
+        .take(PROBLEMS_SHOWN)
+        .for_each(|problem| warn(problem));
+    match problems.len() as u64 {
+        0 => Ok(()),
+        count => Err(CliError::failed(format!(
+            "{} couldn't be redriven, and can be tried again",
+            counted(count, "dead letter")
+        ))),
     }
 }

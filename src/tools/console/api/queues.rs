@@ -104,7 +104,7 @@ pub async fn dead_letters(call: &Call, Named { name }: Named) -> Result<DeadLett
     let dead = DeadLetters::of(&call.admin, &name).await?;
     let _turn = call.console.searches.acquire().await;
     let count = match &dead {
-        Some(dead) => dead.count(&call.admin).await?,
+        Some(dead) => dead.count().await?,
         None => Default::default(),
     };
     Ok(DeadLetterCount {

@@ -105,6 +105,7 @@ probes! {
     EraseBackup => cluster::erase_backup,
     RestoreBackup => cluster::restore_backup,
     ChooseLeader => cluster::choose_leader,
+    PrepareQueue => queues::prepare_queue,
     VerifyLog => cluster::verify_log,
     ReadmitVoter => cluster::readmit_voter,
     ExplainAccess => cluster::explain_access,

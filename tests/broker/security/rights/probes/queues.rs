@@ -70,3 +70,11 @@ pub fn delete_share_group_offsets(asker: &mut Asker, _: &World) {
     let topics = each(&[ORDERS], |name| with!(RequestTopic, topic_name: name));
     asker.ask::<Api>("", with!(Request, group_id: MISSING.into(), topics: topics));
 }
+
+pub fn prepare_queue(asker: &mut Asker, _: &World) {
+    use api::prepare_queue::*;
+    asker.ask::<Api>(
+        "",
+        with!(Request, group_id: "p-queue".into(), topic: ORDERS.into()),
+    );
+}

@@ -1,0 +1,203 @@
+//! A member of the group that runs one job after another.
+
+use std::process::ExitStatus;
+use std::slice;
+use std::time::Duration;
+
+use rustix::process::Signal;
+use tokio::time::{Instant, timeout};
+
+use super::lock::{Lock, Lost};
+use super::process::Launcher;
+use super::{WAIT, Worker, job};
+use crate::error::CliError;
+use crate::output::{inform, warn};
+use klamm_client::{AcknowledgeType, Client, QueueConsumer, QueueRecord};
+use klamm_serdes::{Decoder, RegistryClient, SerdesError};
+
+/// EX_DATAERR of sysexits.h.
+const REJECT_CODE: i32 = 65;
+/// The time between SIGTERM and SIGKILL.
+const GRACE: Duration = Duration::from_secs(5);
+
+pub struct Slot<'a> {
+    queue: QueueConsumer,
+    runner: Runner<'a>,
+}
+
+struct Runner<'a> {
+    worker: &'a Worker,
+    decoder: Option<Decoder<RegistryClient>>,
+    launcher: Launcher,
+}
+
+/// How an attempt has ended. The texts give the reason.
+enum Verdict {
+    Done,
+    Rejected(String),
+    Failed(String),
+    /// The worker has failed or is stopped, which isn't the job's fault.
+    Abandoned(CliError),
+}
+
+impl<'a> Slot<'a> {
+    pub async fn join(
+        worker: &'a Worker,
+        client: &Client,
+        group: &str,
+    ) -> Result<Slot<'a>, CliError> {
+        let args = &worker.args;
+        let decoder = match args.decode {
+            true => Some(Decoder::new(
+                args.registry.client(args.bootstrap.profile()?)?,
+                args.avro_json.into(),
+            )),
+            false => None,
+        };
+        Ok(Slot {
+            queue: client.queue_consumer(group, &[&args.topic]).await?,
+            runner: Runner {
+                worker,
+                decoder,
+                launcher: Launcher::default(),
+            },
+        })
+    }
+
+    /// After an error, the other slots finish their jobs and end too.
+    pub async fn run(mut self) -> Result<(), CliError> {
+        let outcome = self
+            .work()
+            .await
+            .inspect_err(|_| self.runner.worker.finishing.cancel());
+        self.queue.close().await;
+        outcome
+    }
+
+    async fn work(&mut self) -> Result<(), CliError> {
+        let worker = self.runner.worker;
+        while let Some(left) = worker.deliveries_left.get().checked_sub(1) {
+            worker.deliveries_left.set(left);
+            let Some((record, asked)) = self.next_record().await? else {
+                break;
+            };
+            self.process(&record, asked).await?;
+        }
+        Ok(())
+    }
+
+    /// With the time at which its fetch began. `None` if the worker is finishing.
+    async fn next_record(&mut self) -> Result<Option<(QueueRecord, Instant)>, CliError> {
+        while !self.runner.worker.finishing.is_cancelled() {
+            let asked = Instant::now();
+            match self
+                .queue
+                .receive(1, WAIT)
+                .await
+                .map(|mut records| records.pop())
+            {
+                Ok(Some(record)) => return Ok(Some((record, asked))),
+                Ok(None) => {}
+                Err(error) if error.is_retriable() => warn(&error.to_string()),
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Ok(None)
+    }
+
+    async fn process(&mut self, record: &QueueRecord, asked: Instant) -> Result<(), CliError> {
+        let (worker, name) = (self.runner.worker, job::name(record));
+        let attempt = worker
+            .aborting
+            .run_until_cancelled(self.runner.attempt(record));
+        let verdict = match Lock::new(&mut self.queue, record, worker.renewals, asked)
+            .hold_during(attempt)
+            .await
+        {
+            Ok(verdict) => verdict.unwrap_or(Verdict::Abandoned(CliError::Interrupted)),
+            Err(Lost(reason)) => {
+                warn(&format!(
+                    "{name} is stopped, since its lock is lost: {reason}"
+                ));
+                return Ok(());
+            }
+        };
+        let (kind, outcome) = match verdict {
+            Verdict::Done => (AcknowledgeType::Accept, Ok(())),
+            Verdict::Rejected(reason) => {
+                inform(&format!("{name} is rejected ({reason})"));
+                (AcknowledgeType::Reject, Ok(()))
+            }
+            Verdict::Failed(reason) => {
+                inform(&format!(
+                    "{name} failed in delivery {} ({reason})",
+                    record.delivery_count
+                ));
+                (AcknowledgeType::Release, Ok(()))
+            }
+            Verdict::Abandoned(error) => (AcknowledgeType::Return, Err(error)),
+        };
+        if let Err(error) = self.queue.acknowledge(slice::from_ref(record), kind).await {
+            warn(&format!("{name} may be delivered again: {error}"));
+        }
+        outcome
+    }
+}
+
+impl Runner<'_> {
+    async fn attempt(&mut self, record: &QueueRecord) -> Verdict {
+        let decoded = match &mut self.decoder {
+            Some(decoder) => job::decode(decoder, record).await,
+            None => Ok(Ok(None)),
+        };
+        let json = match decoded {
+            Ok(Ok(json)) => json,
+            Err(error) => return Verdict::Rejected(error.to_string()),
+            Ok(Err(error @ SerdesError::Mismatch(..))) => {
+                return Verdict::Rejected(error.to_string());
+            }
+            // Ending the worker would let one such record stop all workers for good.
+            Ok(Err(error @ SerdesError::UnknownSchema(_))) => {
+                return Verdict::Failed(error.to_string());
+            }
+            Ok(Err(error)) => return Verdict::Abandoned(error.into()),
+        };
+        let input = json
+            .as_ref()
+            .map(String::as_bytes)
+            .or(record.value.as_deref());
+        match self.execute(record, input.unwrap_or_default()).await {
+            Ok(Some(status)) if status.success() => Verdict::Done,
+            Ok(Some(status)) if status.code() == Some(REJECT_CODE) => {
+                Verdict::Rejected(status.to_string())
+            }
+            Ok(Some(status)) => Verdict::Failed(status.to_string()),
+            Ok(None) => Verdict::Failed("it took longer than --timeout".into()),
+            Err(error) => Verdict::Abandoned(CliError::io(
+                format!("can't run {}", self.worker.args.command[0].display()),
+                error,
+            )),
+        }
+    }
+
+    /// `None` after the timeout, whatever the command makes of SIGTERM.
+    async fn execute(
+        &mut self,
+        record: &QueueRecord,
+        input: &[u8],
+    ) -> std::io::Result<Option<ExitStatus>> {
+        let args = &self.worker.args;
+        let mut job = self
+            .launcher
+            .start(job::command(&args.command, record, input)?)?;
+        if timeout(args.timeout.unwrap_or(Duration::MAX), job.exited())
+            .await
+            .is_ok()
+        {
+            return job.status().map(Some);
+        }
+        job.signal(Signal::TERM);
+        _ = timeout(GRACE, job.exited()).await;
+        Ok(None)
+    }
+}
