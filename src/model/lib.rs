@@ -67,7 +67,7 @@ pub use refusal::{ERROR_MESSAGE_BYTES_MAX, Refusal, cut_message};
 pub use resource::{
     CLUSTER_RESOURCE_NAME, Operation, PatternType, Permission, Resource, ResourceType,
 };
-pub use retention::RetentionLimits;
+pub use retention::{Hold, RetentionLimits};
 pub use role::{ROLE_NAME_BYTES_MAX, RoleChange, validate_role_name};
 pub use schema_rule::{SchemaRule, SchemaRules, SchemaValidation, SubjectNameStrategy};
 pub use settings::{

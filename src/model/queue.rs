@@ -14,14 +14,17 @@ pub const DEAD_LETTER_TOPIC_CONFIG: &str = "errors.deadletterqueue.topic.name";
 pub const OFFSET_RESET_CONFIG: &str = "share.auto.offset.reset";
 /// The group config that says whether members may renew their locks.
 pub const RENEWALS_CONFIG: &str = "share.renew.acknowledge.enable";
+/// The group config that keeps unfinished records from retention and compaction.
+pub const HOLD_CONFIG: &str = "klamm.share.hold.ms";
 
-/// The configs that keep a new group from skipping the records that exist, and from dropping those that fail.
-pub fn safe_configs(group: &str) -> [(&'static str, String); 4] {
+/// The configs that keep a new group from skipping the records that exist, and from losing those that wait or fail.
+pub fn safe_configs(group: &str) -> [(&'static str, String); 5] {
     let is_legal = |letter: char| letter.is_ascii_alphanumeric() || "._-".contains(letter);
     [
         (OFFSET_RESET_CONFIG, "earliest".into()),
         ("share.isolation.level", "read_committed".into()),
         ("klamm.share.retry.backoff.ms", "1000".into()),
+        (HOLD_CONFIG, (30 * 86_400_000_i64).to_string()),
         (
             DEAD_LETTER_TOPIC_CONFIG,
             format!("dlq.{}", group.replace(|letter| !is_legal(letter), "-")),

@@ -8,6 +8,7 @@ mod groups;
 mod like_kafka;
 mod member;
 mod redrives;
+mod retention;
 mod security;
 mod simulator;
 mod tools;

@@ -130,12 +130,13 @@ async fn a_group_that_reads_uncommitted_records_gets_redriven_ones_only_after_th
         key: "klamm.share.group",
         value: Some(GROUP.as_bytes()),
     }];
+    let plain = ProducerRecord::to(TOPIC).value(b"job");
     let redriven = ProducerRecord {
         headers: &headers,
-        ..ProducerRecord::to(TOPIC)
+        ..plain
     };
     let aborted = producer.begin().await.unwrap();
-    for record in [redriven, ProducerRecord::to(TOPIC)] {
+    for record in [redriven, plain] {
         aborted.send(record).await.unwrap().await.unwrap();
     }
     assert!(member.gets_nothing());

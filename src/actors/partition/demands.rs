@@ -1,10 +1,11 @@
-//! [`Demands`]: what the archiver asks of a replica. They need no message, so they wake no replica, and outlast its restarts.
+//! [`Demands`]: what the archiver and queues ask of a replica. They need no message, so they wake no replica, and outlast its restarts.
 
-use std::sync::Mutex;
 use std::sync::atomic::Ordering::{Relaxed, SeqCst};
 use std::sync::atomic::{AtomicBool, AtomicI64};
+use std::sync::{Arc, Mutex, OnceLock};
 
-use klamm_model::{Offset, Uptime, lock};
+use klamm_engine::share::Holds;
+use klamm_model::{Hold, Offset, PartitionId, Uptime, lock};
 
 #[derive(Default)]
 pub struct Demands {
@@ -14,9 +15,19 @@ pub struct Demands {
     /// An uptime, or 0.
     refuses_writes_until: AtomicI64,
     is_disk_full: AtomicBool,
+    holds: OnceLock<(Arc<Mutex<Holds>>, PartitionId)>,
 }
 
 impl Demands {
+    pub(super) fn follow_holds(&self, holds: &Arc<Mutex<Holds>>, id: PartitionId) {
+        self.holds.get_or_init(|| (holds.clone(), id));
+    }
+
+    /// The records that share groups have yet to finish.
+    pub fn hold(&self) -> Option<Hold> {
+        self.holds.get().and_then(|(holds, id)| lock(holds).of(*id))
+    }
+
     /// Makes the upload of the records below this stable offset due.
     pub fn want_uploaded(&self, end: Offset) {
         self.wanted_end.fetch_max(end.0, Relaxed);

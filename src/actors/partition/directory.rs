@@ -2,7 +2,7 @@
 //! without a lock.
 
 use std::collections::HashMap;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use arc_swap::{ArcSwap, Guard};
 use tokio::sync::watch;
@@ -11,6 +11,7 @@ use super::handle::PartitionHandle;
 use super::traffic::NodeTraffic;
 use crate::status::State;
 use klamm_engine::metadata::{MetadataImage, TopicConfig};
+use klamm_engine::share::Holds;
 use klamm_model::{PartitionId, TopicId, TopicName};
 
 /// This node's replicas of one topic.
@@ -97,6 +98,7 @@ pub struct Partitions {
     /// The version of the metadata that the directory agrees with.
     version: Arc<watch::Sender<u64>>,
     traffic: Arc<NodeTraffic>,
+    holds: Arc<Mutex<Holds>>,
 }
 
 impl Default for Partitions {
@@ -106,6 +108,7 @@ impl Default for Partitions {
             changed: Arc::new(watch::Sender::new(())),
             version: Arc::default(),
             traffic: Arc::default(),
+            holds: Arc::default(),
         }
     }
 }
@@ -119,6 +122,11 @@ impl Partitions {
     /// Counts what clients write and read.
     pub fn traffic(&self) -> &NodeTraffic {
         &self.traffic
+    }
+
+    /// What share groups keep from retention and compaction.
+    pub(crate) fn holds(&self) -> &Arc<Mutex<Holds>> {
+        &self.holds
     }
 
     pub(crate) fn publish(&self, directory: Directory) {

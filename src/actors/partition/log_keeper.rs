@@ -292,7 +292,7 @@ impl LogKeeper {
         }
         let map_bytes = self.workers.cleaner.map_bytes();
         let now = self.retention_clock.time(Now::read());
-        let limit = self.tiering.compaction_limit(&self.log);
+        let limit = self.tiering.compaction_limit(&self.log, now);
         match self.log.plan_compaction_below(limit, now, map_bytes) {
             Ok(None) => {}
             Ok(Some(mut compaction)) => {

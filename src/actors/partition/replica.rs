@@ -212,6 +212,7 @@ impl PartitionGauges {
             },
             wanted_end: self.demands.wanted_end(),
             is_reserved: self.demands.compaction_limit().is_some(),
+            hold: self.demands.hold(),
         }
     }
 

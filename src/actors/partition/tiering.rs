@@ -64,9 +64,21 @@ impl Tiering {
             && !self.gauges.demands.is_disk_full()
     }
 
-    /// A restore point may still need the records that later ones would supersede.
-    pub fn compaction_limit(&self, log: &Log) -> Offset {
-        (self.gauges.demands.compaction_limit()).unwrap_or(log.end_offset())
+    /// A restore point or a queue may still need the records that later ones would supersede.
+    pub fn compaction_limit(&self, log: &Log, now: Timestamp) -> Offset {
+        let reserved = self.gauges.demands.compaction_limit();
+        reserved
+            .unwrap_or(log.end_offset())
+            .min(self.first_held(log, now))
+    }
+
+    /// From this offset on, queues keep the records from retention and compaction.
+    pub fn first_held(&self, log: &Log, now: Timestamp) -> Offset {
+        let Some(hold) = self.gauges.demands.hold() else {
+            return log.end_offset();
+        };
+        let beyond_limits = log.expired_to(hold.limits, now).ok().flatten();
+        hold.from.max(beyond_limits.unwrap_or_default())
     }
 
     /// Deletes old segments: those of a tiered or backed up log only if the metadata show that they are uploaded or deleted.
@@ -75,10 +87,11 @@ impl Tiering {
             Some(TierConfig {
                 local_retention, ..
             }) => log.apply_local_retention(local_retention, self.remote().released_end(), now),
-            None if self.awaits_backup() => {
-                log.apply_retention_below(self.remote().saved_end(), now)
-            }
-            None => log.apply_retention(now),
+            None if self.awaits_backup() => log.apply_retention_below(
+                self.remote().saved_end().min(self.first_held(log, now)),
+                now,
+            ),
+            None => log.apply_retention_below(self.first_held(log, now), now),
         }
     }
 }

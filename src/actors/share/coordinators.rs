@@ -1,8 +1,9 @@
-//! Reaches a group's share coordinator on whichever node, and removes the state of deleted topics.
+//! Reaches a group's share coordinator on whichever node, removes the state of deleted topics, and learns what the groups hold.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::stream::{self, StreamExt};
 use tokio::time::{sleep, timeout};
 
 use super::{Shares, WRITE_TIMEOUT};
@@ -11,18 +12,36 @@ use crate::service::{OnFailure, Services};
 use klamm_engine::coordinator::Location;
 use klamm_engine::metadata::MetadataImage;
 use klamm_engine::share::{Answer, Operation, Request, StateShard};
-use klamm_model::{Backoff, ErrorCode, SHARE_STATE_TOPIC};
+use klamm_model::{Backoff, ErrorCode, SHARE_STATE_TOPIC, lock};
 use klamm_protocol::peer::Kind;
 
 const RETRIES: Backoff = Backoff::new(Duration::from_millis(5), Duration::from_millis(100));
+/// Finished records may be kept from retention this much longer.
+const HOLDS_INTERVAL_MAX: Duration = Duration::from_secs(10);
+const HOLDS_ASKED_AT_ONCE: usize = 16;
 const CLEANUP_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The state machine of one partition of `__share_group_state`.
 pub type StateCore = StateShard<Ticket<Result<Answer, ErrorCode>>>;
 
 impl Shares {
-    /// Starts the services that run a coordinator for each partition that this node leads, and clean up its state.
-    pub fn start(self: &Arc<Self>, settings: CoordinatorSettings<StateCore>, services: &Services) {
+    /// Starts the services that run a coordinator for each partition that this node leads, clean up its state, and follow holds.
+    pub fn start(
+        self: &Arc<Self>,
+        settings: CoordinatorSettings<StateCore>,
+        retention_interval: Duration,
+        services: &Services,
+    ) {
+        let (shares, stopping) = (self.clone(), settings.stopping.clone());
+        services.start("share_holds", OnFailure::Restart, async move || {
+            let follow = async {
+                loop {
+                    shares.learn_holds().await;
+                    sleep(retention_interval.min(HOLDS_INTERVAL_MAX)).await;
+                }
+            };
+            stopping.run_until_cancelled(follow).await;
+        });
         let (shares, stopping) = (self.clone(), settings.stopping.clone());
         CoordinatorHost::new(settings, self.coordinators.clone()).start(services);
         services.start("share_cleanup", OnFailure::Restart, async move || {
@@ -96,6 +115,20 @@ impl Shares {
             self.coordinators.ask(location.partition, request),
         );
         answer.await.map_err(|_| ErrorCode::RequestTimedOut)??
+    }
+
+    /// A group whose coordinator doesn't answer keeps what it has held.
+    async fn learn_holds(&self) {
+        let holds = self.resources.partitions.holds();
+        let groups = lock(holds).groups();
+        let learn = async |group: Arc<str>| {
+            if let Ok(partitions) = self.list(&group).await {
+                lock(holds).learn(&group, &partitions);
+            }
+        };
+        stream::iter(groups)
+            .for_each_concurrent(HOLDS_ASKED_AT_ONCE, learn)
+            .await;
     }
 
     /// The next round repeats what fails.

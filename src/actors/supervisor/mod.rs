@@ -41,7 +41,7 @@ use klamm_engine::metadata::{MetadataImage, TopicConfig};
 use klamm_engine::supervision::{
     Assignment, Cleanup, Effect, IfLost, LastUser, OpenError, Role, Supervision,
 };
-use klamm_model::{ErrorCode, PartitionId, Refusal, SettledClock, TopicId};
+use klamm_model::{ErrorCode, PartitionId, Refusal, SettledClock, TopicId, lock};
 use klamm_storage::lease::Lease;
 use klamm_storage::log::{Log, Shutdown};
 
@@ -121,6 +121,7 @@ impl Supervisor {
             factory,
             ..
         } = self;
+        lock(resources.partitions.holds()).configure(image);
         let effects = core.reconcile(image, |id, topic| {
             let (handle, found) = find(resources, factory, id, topic);
             handles.insert(id, handle);

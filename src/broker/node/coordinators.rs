@@ -78,7 +78,11 @@ pub fn start_coordinators(
         SHARE_STATE_TOPIC,
         StateCore::default,
     );
-    shares.start(settings, services);
+    shares.start(
+        settings,
+        resources.settings.keep.retention_interval,
+        services,
+    );
     (groups, transactions, shares)
 }
 

@@ -37,7 +37,7 @@
 //! | 14 | logs are compared before a replica from outside the ISR is elected; the broker config `default.replication.factor` |
 //! | 15 | `Remote`; tiered topics |
 //! | 16 | the topic `__share_group_state`, and with it share groups; streams groups; the configs of both; `SetMetricsSubscription`; `max.decompressed.message.bytes` |
-//! | 17 | restore points; restored partitions have loans; the ends of deleted topics; the group configs `….assignor.offload.enable` |
+//! | 17 | restore points; restored partitions have loans; the ends of deleted topics; the group configs `klamm.share.hold.…` and `….assignor.offload.enable` |
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -46,7 +46,7 @@ use serde::{Deserialize, Serialize};
 use super::broker_catalogue::{DEFAULT_REPLICATION_FACTOR, PLACEMENT_KEYS};
 use super::config_catalogue::MAX_DECOMPRESSED_BYTES;
 use super::config_catalogue::is_new_to_earlier_builds;
-use super::group_configs::{is_newer_group_config, is_offload_config};
+use super::group_configs::{is_newer_group_config, is_newest_group_config};
 use super::internal_topics::InternalTopic;
 use super::mirror_configs::is_mirror_config;
 use super::remote::RemoteCommand;
@@ -97,7 +97,8 @@ pub const VERSION_OF_QUEUES: u16 = 16;
 pub const VERSION_OF_RESTORE_POINTS: u16 = 17;
 /// Builds that support this version know slow brokers. The cluster needn't have agreed on it.
 pub(super) const VERSION_OF_SLOWNESS: u16 = 17;
-const VERSION_OF_OFFLOAD_CONFIGS: u16 = 17;
+/// The first version in which queues hold back retention. Earlier builds would delete their records.
+pub const VERSION_OF_HOLDS: u16 = 17;
 
 /// One change of the metadata, as decided by the controller.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -331,9 +332,9 @@ impl MetadataCommand {
             MetadataCommand::ReadmitVoter { .. } => VERSION_OF_READMISSION,
             MetadataCommand::UnregisterBroker { .. } => VERSION_OF_UNREGISTRATION,
             MetadataCommand::SetGroupConfigs { set, .. }
-                if set.keys().any(|name| is_offload_config(name)) =>
+                if set.keys().any(|name| is_newest_group_config(name)) =>
             {
-                VERSION_OF_OFFLOAD_CONFIGS
+                VERSION_OF_HOLDS
             }
             MetadataCommand::SetBrokerConfigs { set, .. }
             | MetadataCommand::SetGroupConfigs { set, .. }

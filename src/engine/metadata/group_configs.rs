@@ -218,8 +218,8 @@ pub(super) fn is_newer_group_config(name: &str) -> bool {
 }
 
 /// Whether this is a config of groups that builds before 0.5.0 refuse.
-pub(super) fn is_offload_config(name: &str) -> bool {
-    name.ends_with(OFFLOAD.name)
+pub(super) fn is_newest_group_config(name: &str) -> bool {
+    name.ends_with(OFFLOAD.name) || [share::HOLD_MS.name, share::HOLD_BYTES.name].contains(&name)
 }
 
 impl ConfigKey {

@@ -2,7 +2,9 @@
 
 use super::ConfigKey;
 use super::valid_value::{ConfigKind, Valid};
-use klamm_model::queue::{DEAD_LETTER_TOPIC_CONFIG, OFFSET_RESET_CONFIG, RENEWALS_CONFIG};
+use klamm_model::queue::{
+    DEAD_LETTER_TOPIC_CONFIG, HOLD_CONFIG, OFFSET_RESET_CONFIG, RENEWALS_CONFIG,
+};
 
 /// The topic config that lets share groups write dead letters to it.
 pub const TAKES_DEAD_LETTERS: &str = "errors.deadletterqueue.group.enable";
@@ -13,6 +15,8 @@ pub const DELAY_MAX: &str = "klamm.delay.max.ms";
 pub static GROUP_KEYS: &[&ConfigKey] = &[
     &COPY_RECORD,
     &DEAD_LETTER_TOPIC,
+    &HOLD_BYTES,
+    &HOLD_MS,
     &ORDERING,
     &PENDING_MAX,
     &BACKOFF_MAX,
@@ -42,6 +46,22 @@ pub static DEAD_LETTER_TOPIC: ConfigKey = ConfigKey {
     broker_synonym: "",
     doc: "The topic for records that are rejected or reach the delivery limit. Without one, they are skipped.",
     valid: Valid::Any,
+};
+pub static HOLD_BYTES: ConfigKey = ConfigKey {
+    name: "klamm.share.hold.bytes",
+    kind: ConfigKind::Long,
+    default: "10737418240",
+    broker_synonym: "",
+    doc: "How much of a partition klamm.share.hold.ms keeps at most; -1 for no limit.",
+    valid: Valid::AtLeast(-1),
+};
+pub static HOLD_MS: ConfigKey = ConfigKey {
+    name: HOLD_CONFIG,
+    kind: ConfigKind::Long,
+    default: "0",
+    broker_synonym: "",
+    doc: "Up to this age, retention and compaction spare the group's unfinished records; -1 for no limit.",
+    valid: Valid::AtLeast(-1),
 };
 pub static ORDERING: ConfigKey = ConfigKey {
     name: "klamm.share.ordering",

@@ -4,7 +4,7 @@ use super::alter_configs::Configs;
 use super::create_topics::NewTopic;
 use super::share_catalogue::*;
 use super::{BrokerDefaults, ConfigKey, MetadataImage, Topic, TopicConfig};
-use klamm_model::{ErrorCode, Isolation, Refusal, TopicId, TopicName};
+use klamm_model::{ErrorCode, Isolation, Refusal, RetentionLimits, TopicId, TopicName};
 
 /// A share group's configs, parsed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -84,6 +84,13 @@ impl MetadataImage {
                 .filter(|it| !it.is_empty()),
             copies_records: is_true(text(&COPY_RECORD)),
         }
+    }
+
+    /// How long, and how much, a group keeps from retention and compaction. `None` if it keeps nothing.
+    pub(crate) fn share_hold_limits(&self, group: &str) -> Option<RetentionLimits> {
+        let number = |key| self.group_value(group, key).parse().unwrap_or(-1);
+        let ms = number(&HOLD_MS);
+        (ms != 0).then(|| RetentionLimits::new(ms, number(&HOLD_BYTES)))
     }
 
     /// Only `share.record.lock.duration.ms`, which every response to a member has.

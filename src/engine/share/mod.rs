@@ -12,6 +12,7 @@
 //! | `partition` | a record's way from the log to its end |
 //! | `backlog` | the records that wait for a member, a time or their key |
 //! | `locks` | the records that members hold |
+//! | `holds` | the records that groups keep from retention and compaction |
 //! | `messages` | the requests to a share coordinator |
 //! | `shard` | the share coordinator, which decides them in turns |
 //! | `group_state` | its decisions |
@@ -22,6 +23,7 @@
 mod backlog;
 mod delivery;
 mod group_state;
+mod holds;
 mod lease;
 mod locks;
 mod messages;
@@ -33,6 +35,7 @@ mod stored;
 mod writer;
 
 pub use delivery::{Delivery, Effect, Familiarity, Filling, Permission, ScanRules};
+pub use holds::Holds;
 pub use lease::Lease;
 pub use locks::Holder;
 pub use messages::{Answer, EpochHistory, Fence, Mark, Operation, Request, Summary};

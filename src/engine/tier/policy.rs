@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use klamm_model::{Offset, TRANSACTIONS_TOPIC, Timestamp};
+use klamm_model::{Hold, Offset, RetentionLimits, TRANSACTIONS_TOPIC, Timestamp};
 
 use super::{KeyId, Manifest, ManifestSummary, Purpose, RemoteLog};
 use crate::metadata::TopicConfig;
@@ -33,6 +33,8 @@ pub struct LocalLog {
     pub wanted_end: Offset,
     /// Whether a restore point still needs the manifest's oldest records.
     pub is_reserved: bool,
+    /// What queues keep from retention.
+    pub hold: Option<Hold>,
 }
 
 /// What a leader does next.
@@ -134,7 +136,10 @@ impl Policy {
     pub fn needs_maintenance(&self, remote: &RemoteLog, local: &LocalLog) -> bool {
         let expires = |manifest: &ManifestSummary| {
             let rest = |bytes| manifest.bytes - bytes + local.backlog_bytes;
-            (manifest.oldest).is_some_and(|(time, bytes)| self.expires(time, rest(bytes)))
+            let expired_to = manifest
+                .oldest
+                .and_then(|(time, bytes)| self.expired_to(time, rest(bytes), local));
+            expired_to.is_some_and(|end| end > manifest.start)
         };
         let has_deleted = |it: &ManifestSummary| it.start < remote.log_start(local.start);
         let is_borrowed = |manifest: &ManifestSummary| !manifest.origins.is_empty();
@@ -239,19 +244,24 @@ impl Policy {
         }
         manifest.move_start(remote.log_start(local.start));
         let mut rest = manifest.bytes() + local.backlog_bytes;
-        let expired = manifest.objects.iter().take_while(|it| {
-            rest -= it.bytes;
-            remote.tier().is_some() && self.expires(it.time(), rest)
-        });
-        if let Some(last) = expired.last() {
-            manifest.move_start(last.offsets.end);
+        let mut start = manifest.start;
+        for object in manifest.objects.iter().filter(|_| remote.tier().is_some()) {
+            rest -= object.bytes;
+            let end = self.expired_to(object.time(), rest, local).unwrap_or(start);
+            start = start.max(end.min(object.offsets.end));
+            if start < object.offsets.end {
+                break;
+            }
         }
+        manifest.move_start(start);
     }
 
-    /// For the oldest object, after which the log has `rest` bytes.
-    fn expires(&self, time: Timestamp, rest: u64) -> bool {
-        self.config
-            .retention()
-            .is_exceeded(self.retention_time - time, rest)
+    /// How far retention may delete the oldest object, after which the log has `rest` bytes. `None` if it hasn't expired.
+    fn expired_to(&self, time: Timestamp, rest: u64, local: &LocalLog) -> Option<Offset> {
+        let is_exceeded =
+            |limits: RetentionLimits| limits.is_exceeded(self.retention_time - time, rest);
+        let hold = local.hold.filter(|hold| !is_exceeded(hold.limits));
+        is_exceeded(self.config.retention())
+            .then(|| hold.map_or(Offset(i64::MAX), |hold| hold.from))
     }
 }

@@ -38,6 +38,10 @@ impl HandleFactory {
     /// A handle without a replica.
     pub fn handle(&self, id: PartitionId, topic: &TopicName) -> PartitionHandle {
         let gauges = Arc::new(PartitionGauges::new(self.partitions.traffic(), id.topic_id));
+        // A group whose topics aren't known yet holds all, and must not stop the compaction of its own state.
+        if !topic.as_str().starts_with("__") {
+            gauges.demands.follow_holds(self.partitions.holds(), id);
+        }
         let name = format!("{topic}-{}", id.partition);
         let status = ActorStatus::new(Kind::PartitionFollower, name, gauges.clone());
         PartitionHandle(Arc::new(Shared {

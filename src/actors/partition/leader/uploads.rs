@@ -105,8 +105,9 @@ impl PartitionLeader {
         limits
             .ms
             .take_if(|ms| newest.is_some_and(|time| now - time <= *ms));
+        let held = self.keeper.tiering.first_held(log, now);
         let before = match log.expired_to(limits, now) {
-            Ok(Some(before)) if before > remote.tiered_end() => before,
+            Ok(Some(before)) if before.min(held) > remote.tiered_end() => before.min(held),
             Ok(_) => return,
             Err(error) => return drop(self.refusal("apply retention", &error)),
         };

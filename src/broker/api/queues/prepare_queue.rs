@@ -5,10 +5,11 @@ use std::sync::Arc;
 use crate::changes::change_one;
 use crate::configs::config_resources::require_for_dead_letters;
 use crate::{ApiContext, Session, with_error};
+use klamm_engine::metadata::VERSION_OF_HOLDS;
 use klamm_engine::metadata::alter_configs::ConfigChange;
 use klamm_engine::metadata::change::Change;
 use klamm_engine::metadata::group_configs::GroupConfigChanges;
-use klamm_model::queue::{DEAD_LETTER_TOPIC_CONFIG, safe_configs};
+use klamm_model::queue::{DEAD_LETTER_TOPIC_CONFIG, HOLD_CONFIG, safe_configs};
 use klamm_model::{Offset, Operation, Refusal, Resource};
 use klamm_protocol::prepare_queue::{Request, Response};
 
@@ -27,9 +28,12 @@ async fn prepare(
     let (cluster, group) = (&context.cluster, Arc::<str>::from(request.group_id));
     let image = cluster.controller.current_image().await?;
     let is_unset = |name: &str| !image.group_configs(&group).contains_key(name);
+    // During an upgrade, the other configs are better than none.
+    let is_supported =
+        |name: &str| name != HOLD_CONFIG || image.check_brokers_support(VERSION_OF_HOLDS).is_ok();
     let missing = safe_configs(&group)
         .into_iter()
-        .filter(|(name, _)| is_unset(name));
+        .filter(|(name, _)| is_unset(name) && is_supported(name));
     let changes = GroupConfigChanges {
         group: group.to_string(),
         changes: missing
