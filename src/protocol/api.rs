@@ -391,7 +391,7 @@ apis! {
         needs Rules("Read Group, Describe Topic; for missing internal topics Create Cluster or Create Topic");
     StreamsGroupDescribe = 89, streams_group_describe, message_pack 0..=0, kafka 0..=1, advertised from 0, flexible from 0,
         needs Rules("Describe Group, and Describe Topic for all topics of its topology");
-    DescribeShareGroupOffsets = 90, describe_share_group_offsets, message_pack 0..=0, kafka 0..=1, advertised from 0, flexible from 0,
+    DescribeShareGroupOffsets = 90, describe_share_group_offsets, message_pack 0..=1, kafka 0..=1, advertised from 0, flexible from 0,
         needs Rules("Describe Group, Describe Topic");
     AlterShareGroupOffsets = 91, alter_share_group_offsets, message_pack 0..=0, kafka 0..=0, advertised from 0, flexible from 0,
         needs Rules("Read Group, Read Topic");

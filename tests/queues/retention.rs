@@ -138,3 +138,34 @@ fn compaction_spares_unfinished_records() {
         assert_eq!(wire.read_all(TOPIC, 0)[0].0, offset.min(4));
     }
 }
+
+#[test]
+fn every_job_is_accounted_for_even_if_it_expires_while_no_worker_runs() {
+    let queue = Queue::start_with(eager(), &["klamm.share.hold.ms=0"]);
+    queue.broker.connect().append(TOPIC, &["0", "65", "0"]);
+    queue.run("queue work jobs -g workers --until-empty -- sh -c exit $(cat)");
+    queue.append(20);
+    let queue = queue.crash();
+    let totals = |queue: &Queue| {
+        let described = queue.described();
+        ["unfinished", "done", "failed", "lost"].map(|name| described[name].as_i64().unwrap_or(-1))
+    };
+    eventually("the totals are known", || totals(&queue) == [20, 2, 1, 0]);
+    queue.run(&format!("topic alter jobs {EXPIRES}"));
+    eventually("the loss is shown", || totals(&queue) == [0, 2, 1, 20]);
+    eventually("the metric has it", || {
+        queue.counter("klamm_share_lost_offsets") == 20
+    });
+    queue.run("topic alter jobs -c retention.ms=-1");
+    queue.append(1);
+    queue.run("queue work jobs -g workers --until-empty -- true");
+    let queue = queue.crash();
+    eventually("the loss is stored once", || {
+        totals(&queue) == [0, 3, 1, 20]
+    });
+    assert!(
+        queue
+            .run("queue describe workers")
+            .contains("20 records lost")
+    );
+}

@@ -152,14 +152,31 @@ impl World {
                 _ => self.step_a_leader()?,
             }
             if self.summary().start == Offset(END) {
-                return require(
-                    visible(&self.records)
-                        .all(|it| self.accepted.contains(&it) || self.dead.contains(&it)),
-                    "a record is lost",
-                );
+                return self.check_outcomes();
             }
         }
         Err("a record never finishes")
+    }
+
+    fn check_outcomes(&mut self) -> Check {
+        let has_ended = |offset| self.accepted.contains(&offset) || self.dead.contains(&offset);
+        require(visible(&self.records).all(has_ended), "a record is lost")?;
+        let Ok(Answer::Accounted(found)) =
+            self.ask(Operation::Account(vec![(PARTITION, Offset::ZERO)]))
+        else {
+            panic!()
+        };
+        let Totals {
+            accepted,
+            failed,
+            lost,
+        } = found[0].1;
+        let are_possible =
+            accepted <= self.accepted.len() as i64 && failed <= self.dead.len() as i64 && lost == 0;
+        require(
+            are_possible && accepted + failed == visible(&self.records).count() as i64,
+            "the totals don't add up",
+        )
     }
 
     fn ask(&mut self, operation: Operation) -> Result<Answer, ErrorCode> {
@@ -270,7 +287,7 @@ impl World {
         for offset in offsets {
             let count = match spans.at(Offset(offset)).map(|it| it.state) {
                 Some(RecordState::Available(count, _) | RecordState::Archiving(count, _)) => count,
-                Some(RecordState::Finished) => continue,
+                Some(RecordState::Finished | RecordState::Ended(_)) => continue,
                 None => 0,
             };
             let before = std::mem::replace(&mut self.stored_counts[offset as usize], count);

@@ -74,6 +74,23 @@ fn a_key_waits_for_its_earlier_record_through_retries_and_crashes() {
 }
 
 #[test]
+fn a_topic_that_is_read_in_the_order_of_its_keys_gets_no_more_partitions() {
+    let queue = Queue::start(&["klamm.share.ordering=key"]);
+    queue.join("a");
+    queue.run("topic create other");
+    queue.run("topic alter other --partitions 4");
+    let error = queue
+        .try_run("topic alter jobs --partitions 4")
+        .unwrap_err();
+    assert!(
+        error.contains("workers reads jobs in the order of its keys"),
+        "{error}"
+    );
+    queue.run("config set --group workers klamm.share.ordering=none");
+    queue.run("topic alter jobs --partitions 4");
+}
+
+#[test]
 fn a_partition_sleeps_while_members_wait_and_wakes_for_a_retry() {
     let queue = Queue::start_with(
         setup().with("log.sleep_after_ms", 200),

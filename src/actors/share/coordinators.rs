@@ -10,7 +10,7 @@ use super::{Shares, WRITE_TIMEOUT};
 use crate::coordinator::{CoordinatorHost, CoordinatorSettings, Ticket};
 use crate::service::{OnFailure, Services};
 use klamm_engine::coordinator::Location;
-use klamm_engine::metadata::MetadataImage;
+use klamm_engine::metadata::{MetadataImage, VERSION_OF_HOLDS};
 use klamm_engine::share::{Answer, Operation, Request, StateShard};
 use klamm_model::{Backoff, ErrorCode, SHARE_STATE_TOPIC, lock};
 use klamm_protocol::peer::Kind;
@@ -59,6 +59,10 @@ impl Shares {
     pub async fn ask(&self, group: &Arc<str>, operation: Operation) -> Result<Answer, ErrorCode> {
         let locate = |image: &MetadataImage| Location::of(image, SHARE_STATE_TOPIC, group);
         let location = locate(&self.image()).ok_or(ErrorCode::FencedStateEpoch)?;
+        let operation = match self.image().check_brokers_support(VERSION_OF_HOLDS) {
+            Ok(()) => operation,
+            Err(_) => operation.for_earlier_builds(),
+        };
         let request = Request {
             group: group.clone(),
             operation,

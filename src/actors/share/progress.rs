@@ -11,7 +11,7 @@ use tokio::time::timeout;
 use super::Shares;
 use super::actor::Inspect;
 use crate::partition::FindOffset;
-use klamm_engine::share::{Answer, Operation, Summary};
+use klamm_engine::share::{Answer, Operation, Summary, Totals};
 use klamm_model::{
     BrokerId, Collect, ErrorCode, Isolation, LeaderEpoch, Offset, PartitionId, SHARE_STATE_TOPIC,
 };
@@ -29,6 +29,8 @@ pub struct Progress {
     pub stored: Summary,
     /// The number of unfinished offsets. `None` before the first fetch, or if the leader didn't answer.
     pub lag: Option<i64>,
+    /// `None` like the lag, and while some nodes run a build before 0.5.0.
+    pub totals: Option<Totals>,
     /// `None` unless its actor is running.
     pub activity: Option<Activity>,
 }
@@ -69,13 +71,21 @@ impl Shares {
             let mut views = self.inspect(group, partitions.clone()).await;
             let wanted =
                 partitions.map(|id| (id, views.get(&id).map_or(Offset::ZERO, |it| it.log_start)));
-            let Answer::Described(summaries) = self
-                .ask(group, Operation::Describe(wanted.collect()))
+            let found = match self
+                .ask(group, Operation::Account(wanted.collect()))
                 .await?
-            else {
-                return Err(ErrorCode::UnknownServerError);
+            {
+                Answer::Accounted(found) => Vec::from_iter(
+                    found
+                        .into_iter()
+                        .map(|(stored, totals)| (stored, Some(totals))),
+                ),
+                Answer::Described(found) => {
+                    Vec::from_iter(found.into_iter().map(|stored| (stored, None)))
+                }
+                _ => return Err(ErrorCode::UnknownServerError),
             };
-            for stored in summaries {
+            for (stored, totals) in found {
                 let view = views
                     .remove(&stored.partition)
                     .filter(|_| stored.start != Offset::NONE);
@@ -87,6 +97,7 @@ impl Shares {
                     Progress {
                         stored,
                         lag,
+                        totals: totals.filter(|_| view.is_some()),
                         activity: view.and_then(|it| it.activity),
                     },
                 );

@@ -42,6 +42,12 @@ pub struct QueuePartition {
     pub delayed: Option<i64>,
     /// The member that holds the first locked record.
     pub oldest_holder: Option<String>,
+    /// How many records members have accepted since the last reset. `None` like `lag`, and with brokers before 0.5.0.
+    pub accepted: Option<i64>,
+    /// How many were rejected, or have reached the delivery limit. `None` likewise.
+    pub failed: Option<i64>,
+    /// How many offsets were deleted before they were finished. `None` likewise.
+    pub lost: Option<i64>,
 }
 
 impl Admin {
@@ -189,6 +195,9 @@ impl Admin {
                     .as_ref()
                     .map(|it| it.delayed)
                     .filter(|it| *it >= 0),
+                accepted: it.totals.as_ref().map(|totals| totals.accepted),
+                failed: it.totals.as_ref().map(|totals| totals.failed),
+                lost: it.totals.as_ref().map(|totals| totals.lost),
                 oldest_holder: it.activity.and_then(|it| it.oldest_holder),
             })
         })))

@@ -97,7 +97,8 @@ pub const VERSION_OF_QUEUES: u16 = 16;
 pub const VERSION_OF_RESTORE_POINTS: u16 = 17;
 /// Builds that support this version know slow brokers. The cluster needn't have agreed on it.
 pub(super) const VERSION_OF_SLOWNESS: u16 = 17;
-/// The first version in which queues hold back retention. Earlier builds would delete their records.
+/// The first version in which queues hold back retention. Earlier builds would delete their records. Builds that support it also
+/// count what has become of a queue's records.
 pub const VERSION_OF_HOLDS: u16 = 17;
 
 /// One change of the metadata, as decided by the controller.

@@ -62,6 +62,13 @@ impl GroupState {
                 answer(self.describe(wanted.take(ITEMS_PER_ANSWER).map(|id| (id, Offset::ZERO))))
             }
             Operation::Describe(wanted) => answer(self.describe(wanted.into_iter())),
+            Operation::Account(wanted) => {
+                let found = wanted.into_iter().filter_map(|(id, log_start)| {
+                    let state = self.get(id)?;
+                    Some((state.summary(id, log_start), state.totals(log_start)))
+                });
+                answer(Answer::Accounted(found.collect()))
+            }
             Operation::History(id, fence) => {
                 answer(Answer::History(self.fenced(id, fence)?.history))
             }

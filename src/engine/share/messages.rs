@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::Span;
+use super::{Span, Totals};
 use klamm_model::{LeaderEpoch, Offset, PartitionId, Timestamp, TopicId};
 
 /// The latest leader epochs of a log, each with its first offset, and the newest first. By it the next leader finds out whether
@@ -60,6 +60,22 @@ pub enum Operation {
     Forget(TopicId),
     /// Lists the topics of all groups, whichever the request names.
     Topics,
+    /// Like `Describe` for the starts of the partitions' logs, with their totals. Builds before 0.5.0 can't decode it.
+    Account(Vec<(PartitionId, Offset)>),
+}
+
+impl Operation {
+    /// The nearest operation that all builds know.
+    pub fn for_earlier_builds(mut self) -> Operation {
+        match &mut self {
+            Operation::Account(wanted) => return Operation::Describe(std::mem::take(wanted)),
+            Operation::Write(.., changes) => changes
+                .iter_mut()
+                .for_each(|change| change.state = change.state.as_stored()),
+            _ => {}
+        }
+        self
+    }
 }
 
 /// The answer to an [`Operation`].
@@ -79,6 +95,8 @@ pub enum Answer {
     Mark(Mark),
     /// To `Topics`, each after its group.
     Topics(Vec<(Arc<str>, TopicId)>),
+    /// To `Account`.
+    Accounted(Vec<(Summary, Totals)>),
 }
 
 /// Identifies who may write a share-partition's state.

@@ -44,5 +44,5 @@ pub use partition::{
 };
 pub use records::{StateRecord, restored_share_state};
 pub use shard::StateShard;
-pub use spans::{Cause, RecordState, Span, Spans};
+pub use spans::{Cause, Outcome, RecordState, Span, Spans, Totals};
 pub use writer::Writer;

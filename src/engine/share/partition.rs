@@ -13,7 +13,7 @@ use std::ops::Range;
 
 use super::backlog::{Backlog, Run};
 use super::locks::{Lock, Locks};
-use super::{Cause, Holder, RecordState, Span, Spans};
+use super::{Cause, Holder, Outcome, RecordState, Span, Spans};
 use crate::metadata::ShareConfig;
 use klamm_model::queue::AcknowledgeType;
 use klamm_model::{ErrorCode, Now, Offset, Refusal, Timestamp, Uptime};
@@ -158,9 +158,9 @@ impl SharePartition {
             key,
         } in found
         {
-            missing += self.skip_to(offsets.start);
+            missing += self.skip_to(offsets.start, RecordState::Finished);
             if is_hidden {
-                self.skip_to(offsets.end);
+                self.skip_to(offsets.end, RecordState::Finished);
             }
             while self.scanned_to < offsets.end {
                 let room @ 1.. = self.config.pending_max - self.unfinished else {
@@ -170,13 +170,13 @@ impl SharePartition {
                 self.admit(part, key, state.unwrap_or(RecordState::Available(0, due)));
             }
         }
-        missing + self.skip_to(end)
+        missing + self.skip_to(end, RecordState::Finished)
     }
 
     /// The log's records below this offset are deleted. Members may still finish those that they hold.
     pub fn set_log_start(&mut self, offset: Offset) {
         self.log_start = offset;
-        self.counts.lost += self.skip_to(offset);
+        self.counts.lost += self.skip_to(offset, RecordState::Ended(Outcome::Lost));
     }
 
     /// Whether more records may be locked.
@@ -277,7 +277,9 @@ impl SharePartition {
                 match kind {
                     // Only offsets that had records are delivered.
                     AcknowledgeType::Gap => self.lose(run),
-                    AcknowledgeType::Accept => self.change(run, RecordState::Finished),
+                    AcknowledgeType::Accept => {
+                        self.change(run, RecordState::Ended(Outcome::Accepted))
+                    }
                     AcknowledgeType::Reject => self.give_up(run, Cause::Rejected),
                     AcknowledgeType::Renew => self.lock(now, holder, run),
                     AcknowledgeType::Return => {
@@ -341,7 +343,7 @@ impl SharePartition {
             match state {
                 RecordState::Available(_, due) => self.backlog.put_back(run, due),
                 RecordState::Archiving(_, cause) => self.dead.push_back((run, cause)),
-                RecordState::Finished => {
+                RecordState::Finished | RecordState::Ended(_) => {
                     self.unfinished -= run.len();
                     self.backlog.free_key(run);
                 }
@@ -367,7 +369,7 @@ impl SharePartition {
     /// The dead letters that were to be written are committed.
     pub fn dead_letters_written(&mut self) {
         for (run, _) in take(&mut self.burying) {
-            self.change(run, RecordState::Finished);
+            self.change(run, RecordState::Ended(Outcome::Failed));
         }
     }
 
@@ -411,13 +413,13 @@ impl SharePartition {
     }
 
     /// Finishes offsets that have no records to deliver, and returns their number.
-    fn skip_to(&mut self, end: Offset) -> i64 {
+    fn skip_to(&mut self, end: Offset, finished: RecordState) -> i64 {
         let mut skipped = 0;
         while self.scanned_to < end {
             match self.advance(end) {
                 (offsets, None | Some(RecordState::Available(..))) => {
                     skipped += offsets.end - offsets.start;
-                    self.store(offsets, RecordState::Finished);
+                    self.store(offsets, finished);
                 }
                 (offsets, Some(state)) => self.admit(offsets, None, state),
             }
@@ -434,7 +436,7 @@ impl SharePartition {
             key,
         };
         match state {
-            RecordState::Finished => return,
+            RecordState::Finished | RecordState::Ended(_) => return,
             RecordState::Available(deliveries, due) => self.backlog.add(run(deliveries), due),
             RecordState::Archiving(deliveries, cause) => {
                 let key = key.filter(|_| self.backlog.take_key(run(deliveries)));
@@ -486,13 +488,13 @@ impl SharePartition {
         self.counts.failed += run.len();
         match self.config.dead_letter_topic {
             Some(_) => self.change(run, RecordState::Archiving(run.deliveries, cause)),
-            None => self.change(run, RecordState::Finished),
+            None => self.change(run, RecordState::Ended(Outcome::Failed)),
         }
     }
 
     fn lose(&mut self, run: Run) {
         self.counts.lost += run.len();
-        self.change(run, RecordState::Finished);
+        self.change(run, RecordState::Ended(Outcome::Lost));
     }
 
     fn change(&mut self, run: Run, state: RecordState) {

@@ -1,5 +1,5 @@
-//! The records of `__share_group_state`: Kafka's `ShareSnapshot` (0), and pages under a key of Klamm's own. Due times, epochs and the
-//! causes of dead letters are tagged fields, which Kafka's tools skip.
+//! The records of `__share_group_state`: Kafka's `ShareSnapshot` (0), and pages under a key of Klamm's own. Due times, epochs, totals and
+//! the causes of dead letters are tagged fields, which Kafka's tools skip.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use bytes::BufMut;
 use uuid::Uuid;
 
 use super::stored::{Part, Snapshot};
-use super::{Cause, Fence, RecordState, Span, Spans};
+use super::{Cause, Fence, RecordState, Span, Spans, Totals};
 use crate::coordinator::Record;
 use crate::metadata::MetadataImage;
 use klamm_model::{LeaderEpoch, Offset, PartitionId, Timestamp, TopicId};
@@ -25,6 +25,7 @@ const ARCHIVING: i8 = 3;
 const DUE_TAG: u32 = 100;
 const REJECTED_TAG: u32 = 101;
 const HISTORY_TAG: u32 = 102;
+const TOTALS_TAG: u32 = 103;
 
 /// A record of `__share_group_state`.
 #[derive(Clone, Debug, PartialEq)]
@@ -132,7 +133,13 @@ fn snapshot_value(snapshot: &Snapshot) -> Vec<u8> {
             out.put_i64(start.0);
         },
     );
-    put_tagged(&mut out, &[(HISTORY_TAG, history)]);
+    let Totals {
+        accepted,
+        failed,
+        lost,
+    } = snapshot.totals;
+    let totals = [accepted, failed, lost].map(i64::to_be_bytes).concat();
+    put_tagged(&mut out, &[(HISTORY_TAG, history), (TOTALS_TAG, totals)]);
     out
 }
 
@@ -150,6 +157,7 @@ fn read_snapshot(mut value: Reader<'_>) -> Result<Snapshot, String> {
         written: Timestamp(value.i64("write_timestamp")?),
         history: Vec::new(),
         spans: Spans::default(),
+        totals: Totals::default(),
     };
     snapshot
         .spans
@@ -159,6 +167,12 @@ fn read_snapshot(mut value: Reader<'_>) -> Result<Snapshot, String> {
             snapshot.history = value.array("history", |it| {
                 Ok((LeaderEpoch(it.i32("epoch")?), Offset(it.i64("start")?)))
             })?;
+        } else if tag == TOTALS_TAG {
+            snapshot.totals = Totals {
+                accepted: value.i64("accepted")?,
+                failed: value.i64("failed")?,
+                lost: value.i64("lost")?,
+            };
         }
         Ok(())
     })?;
@@ -183,7 +197,7 @@ fn put_span(out: &mut Vec<u8>, span: &Span) {
             (ARCHIVING, count, Some((REJECTED_TAG, Vec::new())))
         }
         RecordState::Archiving(count, Cause::Exhausted) => (ARCHIVING, count, None),
-        RecordState::Finished => (ACKNOWLEDGED, 0, None),
+        RecordState::Finished | RecordState::Ended(_) => (ACKNOWLEDGED, 0, None),
     };
     out.put_i64(span.offsets.start.0);
     out.put_i64(span.offsets.end.0 - 1);

@@ -107,6 +107,7 @@ impl<T> Group<T> {
         match operation {
             Operation::List(_)
             | Operation::Describe(_)
+            | Operation::Account(_)
             | Operation::Read(..)
             | Operation::History(..) => Scope::Nothing,
             Operation::Initialize(topics) if self.state.covers(topics) => Scope::Nothing,

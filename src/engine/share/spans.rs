@@ -16,6 +16,40 @@ pub enum RecordState {
     Archiving(u8, Cause),
     /// It is never delivered again: Kafka's Acknowledged and Archived.
     Finished,
+    /// Only in a write: the coordinator counts the outcome, and stores the record as finished. Builds before 0.5.0 can't decode it.
+    Ended(Outcome),
+}
+
+/// What has become of a record that members should get.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Outcome {
+    /// A member has accepted it.
+    Accepted,
+    /// It was rejected or exhausted, and its dead letter is written if the group has a topic for that.
+    Failed,
+    /// It was deleted from the log before it was finished.
+    Lost,
+}
+
+/// How many of a share-partition's records have had each [`Outcome`] since its last reset.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Totals {
+    /// See [`Outcome::Accepted`].
+    pub accepted: i64,
+    /// See [`Outcome::Failed`].
+    pub failed: i64,
+    /// See [`Outcome::Lost`]. Where the records were never read, this counts offsets, which may have had markers.
+    pub lost: i64,
+}
+
+impl RecordState {
+    /// The state without its outcome.
+    pub fn as_stored(self) -> RecordState {
+        match self {
+            RecordState::Ended(_) => RecordState::Finished,
+            other => other,
+        }
+    }
 }
 
 /// Why a record becomes a dead letter.
@@ -51,6 +85,20 @@ impl Spans {
     pub fn at(&self, offset: Offset) -> Option<&Span> {
         let (_, span) = self.0.get_prev(&offset)?;
         span.offsets.contains(&offset).then_some(span)
+    }
+
+    /// How many of these offsets aren't finished.
+    pub(super) fn unfinished(&self, offsets: Range<Offset>) -> i64 {
+        if offsets.is_empty() {
+            return 0;
+        }
+        let inside = self
+            .from(offsets.start)
+            .take_while(|span| span.offsets.start < offsets.end);
+        let finished = inside.filter(|span| span.state == RecordState::Finished);
+        let finished = finished
+            .map(|span| span.offsets.end.min(offsets.end) - span.offsets.start.max(offsets.start));
+        offsets.end - offsets.start - finished.sum::<i64>()
     }
 
     /// Replaces the state of these offsets, and merges them with neighbours that have the same.

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use imbl::ordmap::DiffItem;
 
-use super::{EpochHistory, Fence, RecordState, Span, Spans, Summary};
+use super::{EpochHistory, Fence, Outcome, RecordState, Span, Spans, Summary, Totals};
 use klamm_model::{Collect, LeaderEpoch, Offset, PartitionId, Timestamp};
 
 /// The most spans that a snapshot has.
@@ -27,6 +27,7 @@ pub(super) struct Snapshot {
     pub start: Offset,
     pub written: Timestamp,
     pub spans: Spans,
+    pub totals: Totals,
 }
 
 /// The content of a record. `None` and an empty page are tombstones.
@@ -56,6 +57,7 @@ impl Snapshot {
             history: EpochHistory::new(),
             written: now,
             spans: Spans::default(),
+            totals: Totals::default(),
         }
     }
 
@@ -73,13 +75,41 @@ impl Snapshot {
     }
 
     pub fn apply(&mut self, changes: &[Span]) {
-        changes.iter().for_each(|it| self.spans.set(it.clone()));
+        for Span { offsets, state } in changes.iter().cloned() {
+            if let RecordState::Ended(outcome) = state {
+                // A write that was interrupted between its batches repeats some changes.
+                let count = self
+                    .spans
+                    .unfinished(offsets.start.max(self.start)..offsets.end);
+                *match outcome {
+                    Outcome::Accepted => &mut self.totals.accepted,
+                    Outcome::Failed => &mut self.totals.failed,
+                    Outcome::Lost => &mut self.totals.lost,
+                } += count;
+            }
+            self.spans.set(Span {
+                offsets,
+                state: state.as_stored(),
+            });
+        }
         let first = self
             .spans
             .at(self.start)
             .filter(|it| it.state == RecordState::Finished);
         self.start = first.map_or(self.start, |it| it.offsets.end);
         self.spans.remove(Offset::NONE..self.start);
+    }
+
+    /// Includes the losses below this start of the log, which the leader stores only when a member fetches.
+    pub fn totals(&self, log_start: Offset) -> Totals {
+        let unnoticed = match self.start {
+            Offset::NONE => 0,
+            start => self.spans.unfinished(start..log_start),
+        };
+        Totals {
+            lost: self.totals.lost + unnoticed,
+            ..self.totals
+        }
     }
 
     pub fn summary(&self, partition: PartitionId, from: Offset) -> Summary {

@@ -86,6 +86,21 @@ pub struct ResponsePartition {
     /// Null unless members have recently fetched from the partition.
     #[kafka(none)]
     pub activity: Option<Activity>,
+    /// Optional, since version 1: missing if the lag is unknown, or a node runs a release before 0.5.0.
+    #[kafka(none)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub totals: Option<Totals>,
+}
+
+/// What has become of the finished records since the last reset.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Kafka)]
+pub struct Totals {
+    /// Those that members have accepted.
+    pub accepted: i64,
+    /// Those that were rejected, or have reached the delivery limit.
+    pub failed: i64,
+    /// The offsets that were deleted before they were finished.
+    pub lost: i64,
 }
 
 /// The unfinished records that a partition's leader has read.

@@ -388,7 +388,7 @@ impl World {
         }
         let unfinished = changes
             .iter()
-            .filter(|change| change.state != RecordState::Finished);
+            .filter(|change| change.state.as_stored() != RecordState::Finished);
         let unfinished = Vec::from_iter(
             unfinished.flat_map(|change| change.offsets.start.0..change.offsets.end.0),
         );

@@ -7,6 +7,8 @@ use klamm_actors::share::Progress;
 use klamm_model::{Operation, PartitionId, Refusal, Resource, TopicId};
 use klamm_protocol::describe_share_group_offsets::*;
 
+const VERSION_OF_TOTALS: i16 = 1;
+
 pub async fn answer(coordinators: &Coordinators, request: Request, session: &Session) -> Response {
     let (mut response, mut named) = (Response::default(), HashSet::new());
     for RequestGroup { group_id, topics } in request.groups {
@@ -69,7 +71,7 @@ async fn describe(
                     topic_id,
                     partition,
                 }) {
-                    Some(progress) => described(progress.clone()),
+                    Some(progress) => described(progress.clone(), session),
                     None => {
                         with_error!(denial.clone(), ResponsePartition, partition_index: partition)
                     }
@@ -88,8 +90,10 @@ fn described(
     Progress {
         stored,
         lag,
+        totals,
         activity,
     }: Progress,
+    session: &Session,
 ) -> ResponsePartition {
     ResponsePartition {
         partition_index: stored.partition.partition,
@@ -97,6 +101,13 @@ fn described(
         leader_epoch: stored.leader_epoch,
         lag: lag.unwrap_or(-1),
         activity,
+        totals: totals
+            .filter(|_| session.version() >= VERSION_OF_TOTALS)
+            .map(|totals| Totals {
+                accepted: totals.accepted,
+                failed: totals.failed,
+                lost: totals.lost,
+            }),
         ..Default::default()
     }
 }

@@ -18,11 +18,15 @@ pub async fn answer(context: &ApiContext, request: Request, session: &Session) -
     let intent = Intent::from_flag(request.validate_only);
     let names: Vec<String> = request.topics.iter().map(|t| t.name.clone()).collect();
     let image = context.cluster.image();
-    let topics = request.topics.into_iter().map(|topic| {
-        session.require(Operation::Alter, Resource::topic(&topic.name))?;
-        more_partitions(&image, topic)
-    });
-    let topics: Vec<_> = topics.collect();
+    let mut topics = Vec::new();
+    for topic in request.topics {
+        let checked = async {
+            session.require(Operation::Alter, Resource::topic(&topic.name))?;
+            check_key_order(context, session, &image, &topic.name).await?;
+            more_partitions(&image, topic)
+        };
+        topics.push(checked.await);
+    }
     let over_quota = session.over_quota(QUOTA_VERSION);
     let decided = change_partitions(&context.cluster, session, over_quota, intent, topics).await;
     if intent == Intent::Apply {
@@ -36,6 +40,43 @@ pub async fn answer(context: &ApiContext, request: Request, session: &Session) -
         results: results.collect(),
         ..Default::default()
     }
+}
+
+/// More partitions give keys other partitions, where their new jobs would overtake the earlier ones. Even an empty queue isn't
+/// safe, since producers learn of the change at different times.
+async fn check_key_order(
+    context: &ApiContext,
+    session: &Session,
+    image: &MetadataImage,
+    name: &str,
+) -> Result<(), Refusal> {
+    let Some(topic) = image.topic_by_name(name) else {
+        return Ok(());
+    };
+    for group in image
+        .configured_groups()
+        .filter(|group| image.share_config(group).orders_by_key)
+    {
+        let read = context
+            .coordinators
+            .shares
+            .list(&group.as_str().into())
+            .await?;
+        if read
+            .iter()
+            .any(|state| state.partition.topic_id == topic.id)
+        {
+            let group = match session.allows(Operation::Describe, Resource::group(group)) {
+                true => format!("The share group {group}"),
+                false => "A share group".into(),
+            };
+            let message = format!(
+                "{group} reads {name} in the order of its keys, which more partitions would break. Stop the producers, let the group finish its records, and set its klamm.share.ordering=none until the partitions are added."
+            );
+            return Err(Refusal::new(ErrorCode::PolicyViolation, message));
+        }
+    }
+    Ok(())
 }
 
 fn more_partitions(

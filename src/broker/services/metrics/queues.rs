@@ -46,8 +46,12 @@ pub fn lags(queues: &Queues, image: &MetadataImage, detail: Detail) -> Vec<Serie
         "klamm_share_group_lag_sum",
         "The sum over the topic's partitions",
     );
+    let mut lost = Series::gauge(
+        "klamm_share_lost_offsets",
+        "Offsets that were deleted before the group had finished them, since its last reset",
+    );
     for (group, partitions) in queues {
-        let mut by_topic = BTreeMap::<&str, Vec<Option<i64>>>::new();
+        let mut by_topic = BTreeMap::<&str, Vec<&Progress>>::new();
         for (id, progress) in partitions
             .iter()
             .filter(|(_, it)| it.stored.start != Offset::NONE)
@@ -55,7 +59,7 @@ pub fn lags(queues: &Queues, image: &MetadataImage, detail: Detail) -> Vec<Serie
             let Some(topic) = image.topic(id.topic_id).map(|it| it.name.as_str()) else {
                 continue;
             };
-            by_topic.entry(topic).or_default().push(progress.lag);
+            by_topic.entry(topic).or_default().push(progress);
             if let Some(value) = progress.lag {
                 let number = id.partition.to_string();
                 lag.add(
@@ -65,14 +69,22 @@ pub fn lags(queues: &Queues, image: &MetadataImage, detail: Detail) -> Vec<Serie
             }
         }
         for (topic, parts) in by_topic {
-            if let Some(sum) = parts.into_iter().sum::<Option<i64>>() {
-                lag_sum.add(&Labels::new(&[("group", group), ("topic", topic)]), sum);
+            let labels = Labels::new(&[("group", group), ("topic", topic)]);
+            if let Some(sum) = parts.iter().map(|part| part.lag).sum::<Option<i64>>() {
+                lag_sum.add(&labels, sum);
+            }
+            if let Some(sum) = parts
+                .iter()
+                .map(|part| Some(part.totals?.lost))
+                .sum::<Option<i64>>()
+            {
+                lost.add(&labels, sum);
             }
         }
     }
     match detail {
-        Detail::Partitions => vec![lag, lag_sum],
-        Detail::Topics => vec![lag_sum],
+        Detail::Partitions => vec![lag, lag_sum, lost],
+        Detail::Topics => vec![lag_sum, lost],
     }
 }
 

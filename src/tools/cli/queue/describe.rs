@@ -19,9 +19,10 @@ pub struct List {
     output: Output,
 }
 
-/// Show a share group's members, and its unfinished, locked and delayed records
+/// Show a share group's members, and what has become of its records
 ///
-/// LOCKED and DELAYED are parts of UNFINISHED, and have a dash where they are unknown. Dead letters
+/// Each record is UNFINISHED, DONE, FAILED or LOST, counted from the group's last reset. LOCKED and DELAYED are parts of
+/// UNFINISHED. A dash means unknown. Dead letters
 /// count until they are redriven.
 #[derive(Debug, clap::Args)]
 pub struct Args {
@@ -38,6 +39,9 @@ pub struct Args {
 struct Described {
     group: String,
     unfinished: Option<i64>,
+    done: Option<i64>,
+    failed: Option<i64>,
+    lost: Option<i64>,
     dead_letter_topic: Option<String>,
     dead_letters: Option<u64>,
     may_have_more_dead_letters: bool,
@@ -70,6 +74,9 @@ struct Partition {
     unfinished: Option<i64>,
     locked: Option<i64>,
     delayed: Option<i64>,
+    done: Option<i64>,
+    failed: Option<i64>,
+    lost: Option<i64>,
     oldest_holder: Option<String>,
 }
 
@@ -116,6 +123,21 @@ async fn describe(admin: &Admin, group: &str) -> Result<Option<Described>, CliEr
     Ok(Some(Described {
         group: group.into(),
         unfinished: queue.partitions.iter().map(|it| it.lag).sum(),
+        done: queue
+            .partitions
+            .iter()
+            .map(|partition| partition.accepted)
+            .sum(),
+        failed: queue
+            .partitions
+            .iter()
+            .map(|partition| partition.failed)
+            .sum(),
+        lost: queue
+            .partitions
+            .iter()
+            .map(|partition| partition.lost)
+            .sum(),
         dead_letters: count.map(|it| it.found),
         may_have_more_dead_letters: count.is_some_and(|it| it.is_partial),
         dead_letter_topic: dead.map(|it| it.topic),
@@ -131,6 +153,9 @@ async fn describe(admin: &Admin, group: &str) -> Result<Option<Described>, CliEr
             unfinished: it.lag,
             locked: it.locked,
             delayed: it.delayed,
+            done: it.accepted,
+            failed: it.failed,
+            lost: it.lost,
             oldest_holder: it.oldest_holder,
         })),
     }))
@@ -148,6 +173,12 @@ fn text(queue: &Described) -> Text {
             queue.qualified(counted(count, "dead letter"))
         );
     }
+    if let Some(lost @ 1..) = queue.lost {
+        heading += &format!(
+            ", {} lost to retention or deletion",
+            counted(lost as u64, "record")
+        );
+    }
     let members = Table::new(&queue.members)
         .left("MEMBER", |it| &it.member_id)
         .left("CLIENT", |it| &it.client_id)
@@ -159,6 +190,9 @@ fn text(queue: &Described) -> Text {
         .right("UNFINISHED", |it| or_dash(it.unfinished))
         .right("LOCKED", |it| or_dash(it.locked))
         .right("DELAYED", |it| or_dash(it.delayed))
+        .right("DONE", |partition| or_dash(partition.done))
+        .right("FAILED", |partition| or_dash(partition.failed))
+        .right("LOST", |partition| or_dash(partition.lost))
         .left("OLDEST HELD BY", |it| or_dash(it.oldest_holder.as_ref()));
     let mut text = Text::from(heading);
     text.push_paragraph(members.text_unless_empty());
