@@ -79,12 +79,35 @@ fn java_gives_the_stored_answers_and_agrees_on_more_cases() {
     assert_same_answers(&answered);
 }
 
-/// Java's `Cast` and `Flatten` refuse a decimal without a schema. Ours take it, since JSON's numbers may be read as decimals.
-fn takes_a_bare_decimal(stages: &[Json], input: &Json) -> bool {
-    let takes =
-        |stage: &Json| ["Cast", "Flatten"].contains(&&*family(stage["type"].as_str().unwrap()));
-    let has_one = |data: &Json| data[0].is_null() && data[1].to_string().contains(r#"{"decimal":"#);
-    stages.iter().any(takes) && (has_one(&input["key"]) || has_one(&input["value"]))
+/// A decimal without a schema is usually a number of JSON, which Java would have read as a double. So `Cast` and `Flatten` take
+/// it, although Java's refuse it, and `MaskField` gives it the mask of a double.
+fn differs_by_a_bare_decimal(stages: &[Json], input: &Json, ours: &Json, java: &Json) -> bool {
+    let has = |name: &str| {
+        stages
+            .iter()
+            .any(|stage| family(stage["type"].as_str().unwrap()) == name)
+    };
+    let has_decimal =
+        |data: &Json| data[0].is_null() && data[1].to_string().contains(r#"{"decimal":"#);
+    let is_explained = match java == "failed" {
+        true => has("Cast") || has("Flatten"),
+        false => has("MaskField") && with_doubles(ours) == with_doubles(java),
+    };
+    is_explained && (has_decimal(&input["key"]) || has_decimal(&input["value"]))
+}
+
+/// The same JSON, but a decimal can't be told from a double with its value.
+fn with_doubles(json: &Json) -> Json {
+    let digits = json["decimal"].as_str().or(json["float64"].as_str());
+    match (json, digits.and_then(|digits| digits.parse::<f64>().ok())) {
+        (_, Some(number)) => json!({"double": number.to_string()}),
+        (Json::Array(items), _) => items.iter().map(with_doubles).collect(),
+        (Json::Object(fields), _) => fields
+            .iter()
+            .map(|(name, value)| (name, with_doubles(value)))
+            .collect(),
+        _ => json.clone(),
+    }
 }
 
 fn assert_same_answers(cases: &str) {
@@ -115,7 +138,7 @@ fn assert_same_answers(cases: &str) {
                 Err(_) => json!("failed"),
             };
             let java = expected(input, &answers[number]);
-            if ours != java && !(java == "failed" && takes_a_bare_decimal(stages, input)) {
+            if ours != java && !differs_by_a_bare_decimal(stages, input, &ours, &java) {
                 let cause = result
                     .err()
                     .map(|it| it.error.to_string())
