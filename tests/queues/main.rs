@@ -1,6 +1,7 @@
 //! Share groups on real brokers, and their state machines in a simulator.
 #![cfg(feature = "cli")]
 
+mod accounting;
 mod balance;
 mod delivery;
 mod failures;
