@@ -189,6 +189,10 @@ chaos-migrations MINUTES='60' SEED='100':
     cargo build --package klamm-sql
     KLAMM_CHAOS_SECONDS=$(({{MINUTES}} * 60)) KLAMM_SEED={{SEED}} cargo test --test connect new_migrations -- --ignored --nocapture
 
+# Workers and redrives on three nodes with signals, kills and short retention, for MINUTES; a seed repeats the actions
+chaos-queues MINUTES='60' SEED='1': _chaos-binary
+    KLAMM_BINARY={{chaos_binary}} KLAMM_CHAOS_SECONDS=$(({{MINUTES}} * 60)) KLAMM_SEED={{SEED}} cargo test --test queues accounting:: -- --ignored --nocapture
+
 # A stream application on three nodes while instances and nodes fail, for MINUTES; a seed repeats the faults
 chaos-streams MINUTES='60' SEED='1':
     KLAMM_CHAOS_SECONDS=$(({{MINUTES}} * 60)) KLAMM_SEED={{SEED}} cargo test --test streams chaos:: -- --nocapture

@@ -4,7 +4,8 @@
 pub const DELIVER_AT_HEADER: &str = "klamm.deliver.at";
 /// The same, in milliseconds after the record's timestamp.
 pub const DELAY_HEADER: &str = "klamm.delay.ms";
-/// The header with the only share group that gets a record. It counts only in transactions.
+/// The header with the only share group that gets a record, as `TOPIC:GROUP`. It counts only in transactions, and only in that
+/// topic, since applications copy headers to their output.
 pub const ADDRESSEE_HEADER: &str = "klamm.share.group";
 /// What the headers begin with that say where a dead letter comes from (KIP-1191).
 pub const DEAD_LETTER_HEADER_PREFIX: &str = "__dlq.errors.";

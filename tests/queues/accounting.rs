@@ -76,7 +76,10 @@ impl Scene {
         // A group holds nothing before its first worker.
         scene.produce();
         scene.drain();
-        scene.insist(&format!("topic alter jobs -c retention.ms={RETENTION_MS} -c segment.ms=300 -c max.message.bytes=262144"));
+        let configs = format!("-c retention.ms={RETENTION_MS} -c segment.ms=300");
+        scene.insist(&format!(
+            "topic alter jobs {configs} -c max.message.bytes=262144"
+        ));
         scene
     }
 

@@ -128,7 +128,7 @@ async fn a_group_that_reads_uncommitted_records_gets_redriven_ones_only_after_th
     let (producer, mut member) = (client.producer(ProducerConfig::default()), queue.join("a"));
     let headers = [Header {
         key: "klamm.share.group",
-        value: Some(GROUP.as_bytes()),
+        value: Some(b"jobs:workers"),
     }];
     let plain = ProducerRecord::to(TOPIC).value(b"job");
     let redriven = ProducerRecord {
@@ -147,6 +147,20 @@ async fn a_group_that_reads_uncommitted_records_gets_redriven_ones_only_after_th
     assert!(member.gets_nothing());
     committed.commit().await.unwrap();
     assert_eq!(member.fetch(9), [(3..=3, 1)]);
+    let forwarded = [Header {
+        value: Some(b"upstream:others"),
+        ..headers[0]
+    }];
+    let committed = producer.begin().await.unwrap();
+    committed
+        .send(ProducerRecord {
+            headers: &forwarded,
+            ..plain
+        })
+        .await
+        .unwrap();
+    committed.commit().await.unwrap();
+    assert_eq!(member.fetch(9), [(5..=5, 1)]);
 }
 
 #[test]

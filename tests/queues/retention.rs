@@ -60,6 +60,7 @@ impl Queue {
         self.run(&format!("topic alter jobs -c segment.ms=1 {configs}"));
         self.append_segments(TOPIC, 5);
         self.run("queue work jobs -g workers -n 2 -- true");
+        self.let_retention_pass();
         self.run(&format!("topic alter jobs {EXPIRES}"));
         eventually("the finished records are deleted", || self.log_start() >= 2);
         self.let_retention_pass();
@@ -120,6 +121,9 @@ fn a_hold_applies_to_the_bucket() {
 #[test]
 fn compaction_spares_unfinished_records() {
     let queue = Queue::start_with(eager(), &[HOLD]);
+    assert!(queue.join("a").gets_nothing());
+    // From its start on, a node holds all that it should.
+    let queue = queue.crash();
     let (mut member, mut wire) = (queue.join("a"), queue.broker.connect());
     queue.run(
         "topic alter jobs -c cleanup.policy=compact -c segment.ms=1 -c min.cleanable.dirty.ratio=0",

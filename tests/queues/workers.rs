@@ -196,17 +196,39 @@ fn a_program_that_vanishes_costs_no_attempt() {
 fn a_job_that_times_out_fails_even_if_it_exits_with_0() {
     let queue = Queue::start(&["share.delivery.count.limit=1"]);
     queue.append(1);
-    let job = "sh -c trap 'exit 0' TERM; sleep 900 & wait";
+    let child = "trap 'sleep 0.2; echo tidy >&2; exit' TERM; sleep 900 & wait";
+    let job = format!("sh -c trap 'exit 0' TERM; ({child}) & wait");
     let mut worker = queue.spawn(&format!(
-        "queue work jobs -g workers --timeout 300ms --until-empty -- {job}"
+        "queue work jobs -g workers --timeout 2s --until-empty -- {job}"
     ));
     assert!(worker.wait().success());
     assert!(
-        worker.log().contains("longer than --timeout"),
+        ["longer than --timeout", "tidy"]
+            .iter()
+            .all(|text| worker.log().contains(text)),
         "{}",
         worker.log()
     );
     assert_eq!(queue.described()["dead_letters"], 1);
+}
+
+#[test]
+fn the_children_of_a_failed_job_are_killed_and_so_is_a_job_that_wants_the_terminal() {
+    // Repeatedly, since the guard may still be starting.
+    for job in [
+        "sleep 900 & exit 1",
+        "trap '' TTIN; while sleep 0.1; do kill -s CONT 0; kill -s TTIN 0; done",
+    ] {
+        let queue = Queue::start(&[]);
+        queue.append(1);
+        let mut worker = queue.spawn(&format!("queue work jobs -g workers -n 1 -- sh -c {job}"));
+        assert!(worker.wait().success());
+        assert!(
+            worker.log().contains("failed in delivery 1"),
+            "{}",
+            worker.log()
+        );
+    }
 }
 
 #[test]
@@ -290,7 +312,10 @@ fn values_are_decoded_by_their_schema_and_a_missing_registry_costs_no_attempt() 
         &[&b"\0\0\0\0\x01\x0e"[..], b"\0\0\0\0\x01", b"plain"],
     );
     let work = |registry| {
-        queue.try_run(&format!("queue work jobs -g workers --decode --until-empty {registry} -- sh -c echo $KLAMM_DELIVERY_COUNT $(cat)"))
+        let job = "sh -c echo $KLAMM_DELIVERY_COUNT $(cat)";
+        queue.try_run(&format!(
+            "queue work jobs -g workers --decode --until-empty {registry} -- {job}"
+        ))
     };
     let nowhere = format!("--registry http://{}", klamm_harness::node::free_address());
     assert!(work(&nowhere).unwrap_err().contains("--registry"));

@@ -18,7 +18,7 @@ use crate::status::{ActorStatus, Kind, NoGauges, Registration};
 use crate::tier::TieredLog;
 use klamm_engine::metadata::{MetadataImage, ShareConfig};
 use klamm_engine::share::{Acknowledgements, Familiarity, Holder, ScanRules};
-use klamm_model::{LeaderEpoch, Now, Offset, Refusal, Uptime, lock};
+use klamm_model::{LeaderEpoch, Now, Offset, Refusal, TopicName, Uptime, lock};
 use klamm_protocol::describe_share_group_offsets::Activity;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -31,6 +31,7 @@ pub(super) type Confirmation = oneshot::Sender<Result<(), Refusal>>;
 pub(super) struct Place {
     pub shares: Arc<Shares>,
     pub group: Arc<str>,
+    pub topic: TopicName,
     pub replica: PartitionHandle,
     pub epoch: LeaderEpoch,
     pub status: Arc<ActorStatus>,
@@ -71,6 +72,7 @@ impl ShareActor {
     pub fn spawn(
         shares: Arc<Shares>,
         (group, _): Key,
+        topic: TopicName,
         replica: PartitionHandle,
         epoch: LeaderEpoch,
     ) -> Handle<ShareActor> {
@@ -84,6 +86,7 @@ impl ShareActor {
                 place: Rc::new(Place {
                     shares,
                     group,
+                    topic,
                     replica,
                     epoch,
                     status,

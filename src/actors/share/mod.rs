@@ -120,9 +120,15 @@ impl Shares {
         let order = Order::new(demand, key.1);
         let mut running = lock(&self.running);
         if !running.get(&key).is_some_and(Handle::is_alive) {
+            let topic = self
+                .image()
+                .topic(key.1.topic_id)
+                .ok_or(ErrorCode::UnknownTopicId)?
+                .name
+                .clone();
             running.insert(
                 key.clone(),
-                ShareActor::spawn(self.clone(), key.clone(), replica, epoch),
+                ShareActor::spawn(self.clone(), key.clone(), topic, replica, epoch),
             );
         }
         running[&key]

@@ -94,7 +94,12 @@ impl Chunk {
     }
 
     /// `None` if it has records for this group alone, and the read hasn't told whether they are committed.
-    fn scan(&self, group: &str, rules: ScanRules) -> Result<Option<Vec<Scanned>>, RecordError> {
+    fn scan(
+        &self,
+        topic: &str,
+        group: &str,
+        rules: ScanRules,
+    ) -> Result<Option<Vec<Scanned>>, RecordError> {
         let start = self.batches[0].0.base_offset;
         let aborted = self
             .aborted
@@ -126,7 +131,7 @@ impl Chunk {
                 &Batch::parse(self.bytes.slice(range.clone()))?.records(RECORDS_BYTES_MAX)?
             {
                 let record = record?;
-                let is_hidden = match addressee(header, &record) {
+                let is_hidden = match addressee(topic, header, &record) {
                     None => false,
                     Some(other) if other != group.as_bytes() => true,
                     Some(_) if self.isolation == Isolation::ReadUncommitted => return Ok(None),
@@ -154,15 +159,17 @@ fn needs_records(rules: ScanRules, header: &BatchHeader) -> bool {
 }
 
 /// The only group that gets a redriven record.
-fn addressee<'a>(batch: &BatchHeader, record: &RecordView<'a>) -> Option<&'a [u8]> {
+fn addressee<'a>(topic: &str, batch: &BatchHeader, record: &RecordView<'a>) -> Option<&'a [u8]> {
     let headers = batch
         .attributes
         .is_transactional()
         .then(|| record.headers.iter())?;
-    headers
-        .filter(|header| header.key == ADDRESSEE_HEADER)
+    let named = headers.filter(|header| header.key == ADDRESSEE_HEADER);
+    named
         .last()?
-        .value
+        .value?
+        .strip_prefix(topic.as_bytes())?
+        .strip_prefix(b":")
 }
 
 fn scanned(rules: ScanRules, record: &RecordView<'_>, is_hidden: bool) -> Scanned {
@@ -208,8 +215,12 @@ impl Place {
                 .batches
                 .iter()
                 .any(|(header, _)| needs_records(rules, header));
-            let group = self.group.clone();
-            let scan = move || Ok(chunk.scan(&group, rules)?.map(|found| (chunk, found)));
+            let (topic, group) = (self.topic.clone(), self.group.clone());
+            let scan = move || {
+                Ok(chunk
+                    .scan(topic.as_str(), &group, rules)?
+                    .map(|found| (chunk, found)))
+            };
             let found = match is_slow {
                 true => decoding(scan).await?,
                 false => scan().map_err(undecodable)?,

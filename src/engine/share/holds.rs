@@ -16,7 +16,7 @@ pub struct Holds(BTreeMap<Arc<str>, Group>);
 
 struct Group {
     limits: RetentionLimits,
-    /// The start offsets in each topic that the group reads, by partition. `None` until its coordinator has answered.
+    /// The start offsets in each topic that the group has fetched from, by partition. `None` until its coordinator has answered.
     starts: Option<HashMap<TopicId, BTreeMap<i32, Offset>>>,
 }
 
@@ -42,9 +42,13 @@ impl Holds {
             return;
         };
         let topics = group.starts.insert(HashMap::new());
+        // Subscribing to a topic takes fewer rights than reading it.
+        let read = partitions
+            .iter()
+            .filter(|state| state.start != Offset::NONE);
         for Summary {
             partition, start, ..
-        } in partitions
+        } in read
         {
             topics
                 .entry(partition.topic_id)
@@ -62,7 +66,7 @@ impl Holds {
             };
             // A partition that was added since, or that no member has fetched from, may be read from its first record.
             Some(Hold {
-                from: start.unwrap_or(Offset::ZERO).max(Offset::ZERO),
+                from: start.unwrap_or(Offset::ZERO),
                 limits: *limits,
             })
         });

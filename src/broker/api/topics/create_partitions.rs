@@ -61,7 +61,13 @@ async fn check_key_order(
             .coordinators
             .shares
             .list(&group.as_str().into())
-            .await?;
+            .await;
+        let read = read.map_err(|code| {
+            Refusal::new(
+                code,
+                "Can't find out whether a share group reads the topic in the order of its keys.",
+            )
+        })?;
         if read
             .iter()
             .any(|state| state.partition.topic_id == topic.id)

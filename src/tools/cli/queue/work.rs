@@ -11,11 +11,11 @@ mod slot;
 
 use std::cell::Cell;
 use std::ffi::OsString;
-use std::future::pending;
 use std::path::Path;
 use std::time::Duration;
 
-use futures_util::future::{join_all, try_join_all};
+use futures_util::future::{join, join_all, try_join_all};
+use rustix::process::Signal;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
@@ -117,11 +117,15 @@ pub async fn run(args: Args) -> Result<(), CliError> {
     let slots =
         try_join_all((0..worker.args.concurrency).map(|_| Slot::join(&worker, &client, &group)))
             .await?;
+    let work = async {
+        let outcomes = join_all(slots.into_iter().map(Slot::run)).await;
+        worker.finishing.cancel();
+        outcomes.into_iter().collect::<Result<(), _>>()
+    };
     let outcome = tokio::select! {
         biased;
         error = worker.obey_signals() => Err(error),
-        outcomes = join_all(slots.into_iter().map(Slot::run)) => outcomes.into_iter().collect(),
-        error = worker.finish_when_empty(&admin, &group), if worker.args.until_empty => Err(error),
+        (worked, watched) = join(work, worker.finish_when_empty(&admin, &group)) => worked.and(watched),
     };
     match worker.aborting.is_cancelled() {
         true => Err(CliError::Interrupted),
@@ -132,11 +136,11 @@ pub async fn run(args: Args) -> Result<(), CliError> {
 impl Worker {
     /// Returns if the slots haven't ended soon after a second signal.
     async fn obey_signals(&self) -> CliError {
-        let handlers = signal(SignalKind::terminate())
-            .and_then(|first| Ok((first, signal(SignalKind::interrupt())?)));
-        let (mut terminate, mut interrupt) = match handlers {
-            Ok(handlers) => handlers,
-            Err(error) => return CliError::io("can't handle signals", error),
+        // Ctrl-Z gets a handler that does nothing, since the jobs would go on without their locks.
+        let handlers = [Signal::TERM, Signal::INT, Signal::TSTP]
+            .map(|kind| signal(SignalKind::from_raw(kind.as_raw())));
+        let [Ok(mut terminate), Ok(mut interrupt), Ok(_)] = handlers else {
+            return CliError::failed("can't handle signals");
         };
         let mut next_signal =
             async || tokio::select! { _ = terminate.recv() => {}, _ = interrupt.recv() => {} };
@@ -154,16 +158,23 @@ impl Worker {
         CliError::Interrupted
     }
 
-    /// Returns only with an error that waiting wouldn't cure.
-    async fn finish_when_empty(&self, admin: &Admin, group: &str) -> CliError {
-        while !self.finishing.is_cancelled() {
-            sleep(WAIT).await;
-            match group::is_empty(admin, group, &self.args.topic).await {
-                Ok(true) => self.finishing.cancel(),
-                Err(error) if !error.is_retriable() => return error.into(),
-                Ok(false) | Err(_) => {}
-            }
+    /// For `--until-empty`. After an error that waiting wouldn't cure, the worker finishes too.
+    async fn finish_when_empty(&self, admin: &Admin, group: &str) -> Result<(), CliError> {
+        if !self.args.until_empty {
+            return Ok(());
         }
-        pending().await
+        let watch = async {
+            loop {
+                sleep(WAIT).await;
+                match group::is_empty(admin, group, &self.args.topic).await {
+                    Ok(true) => return Ok(()),
+                    Err(error) if !error.is_retriable() => return Err(error.into()),
+                    Ok(false) | Err(_) => {}
+                }
+            }
+        };
+        let outcome = self.finishing.run_until_cancelled(watch).await;
+        self.finishing.cancel();
+        outcome.unwrap_or(Ok(()))
     }
 }

@@ -160,8 +160,15 @@ impl Round<'_> {
                         _ if count > 1 => count_max = count / 2,
                         true if self.codec == Codec::None => return Err(Stop::NeedsCompression),
                         _ => {
-                            self.problems
-                                .push(format!("{} stays dead: {error}", name(&letters[0].0)));
+                            let remedy = if is_too_large(&error) {
+                                "; raise the topic's max.message.bytes"
+                            } else {
+                                ""
+                            };
+                            self.problems.push(format!(
+                                "{} stays dead: {error}{remedy}",
+                                name(&letters[0].0)
+                            ));
                             letters[0].1 = Choice::Leave;
                         }
                     }
@@ -179,10 +186,6 @@ impl Round<'_> {
         end: Offset,
     ) -> Result<Position, TransactionError> {
         let (transaction, mut listed) = (self.producer.begin().await?, Vec::new());
-        let naming_group = |key| Header {
-            key,
-            value: Some(self.group.as_bytes()),
-        };
         for (letter, choice) in letters {
             match *choice {
                 Choice::Return(topic, partition) => {
@@ -190,7 +193,8 @@ impl Round<'_> {
                         .headers
                         .iter()
                         .filter(|header| !header.key.starts_with(DEAD_LETTER_HEADER_PREFIX));
-                    let headers = Vec::from_iter(own.chain([naming_group(ADDRESSEE_HEADER)]));
+                    let addressee = format!("{topic}:{}", self.group);
+                    let headers = Vec::from_iter(own.chain([header(ADDRESSEE_HEADER, &addressee)]));
                     let job = ProducerRecord {
                         partition: Some(partition),
                         key: letter.key,
@@ -209,7 +213,7 @@ impl Round<'_> {
             listed.extend(position.first_left.map(|_| letter.offset.to_string()));
         }
         if !listed.is_empty() {
-            let (listed, headers) = (listed.join(","), [naming_group(RECEIPT_HEADER)]);
+            let (listed, headers) = (listed.join(","), [header(RECEIPT_HEADER, self.group)]);
             let receipt = ProducerRecord {
                 partition: Some(position.partition),
                 value: Some(listed.as_bytes()),
@@ -252,6 +256,13 @@ impl Round<'_> {
             }
             other => is_too_large(other),
         }
+    }
+}
+
+fn header<'a>(key: &'a str, value: &'a str) -> Header<'a> {
+    Header {
+        key,
+        value: Some(value.as_bytes()),
     }
 }
 

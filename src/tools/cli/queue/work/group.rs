@@ -4,7 +4,7 @@ use super::lock::Renewals;
 use crate::error::CliError;
 use crate::output::warn;
 use klamm_client::{Admin, ClientError, ConfigScope};
-use klamm_model::queue::{DEAD_LETTER_TOPIC_CONFIG, RENEWALS_CONFIG, safe_configs};
+use klamm_model::queue::{DEAD_LETTER_TOPIC_CONFIG, HOLD_CONFIG, RENEWALS_CONFIG, safe_configs};
 use klamm_protocol::describe_configs::ConfigSource;
 use klamm_protocol::incremental_alter_configs::AlterConfigOp;
 use klamm_protocol::prepare_queue::Response;
@@ -21,7 +21,8 @@ pub async fn prepare(admin: &Admin, group: &str, topic: &str) -> Result<Renewals
         prepared => prepared,
     };
     let prepared = prepared.map_err(|error| {
-        CliError::failed(format!("can't give the group {group} the configs that keep it from skipping or dropping jobs: {error}"))
+        let purpose = "that keep it from skipping or dropping jobs";
+        CliError::failed(format!("can't give {group} the configs {purpose}: {error}"))
     })?;
     if !prepared.has_dead_letter_topic {
         warn(&format!(
@@ -34,7 +35,7 @@ pub async fn prepare(admin: &Admin, group: &str, topic: &str) -> Result<Renewals
     })
 }
 
-/// For brokers before 0.5.0.
+/// For brokers before 0.5.0, which have no holds.
 async fn prepare_as_administrator(admin: &Admin, group: &str) -> Result<Response, ClientError> {
     let has_started = admin
         .queue_partitions(group)
@@ -55,7 +56,7 @@ async fn prepare_as_administrator(admin: &Admin, group: &str) -> Result<Response
     };
     let missing = safe_configs(group)
         .into_iter()
-        .filter(|(name, _)| !has_started && is_unset(name));
+        .filter(|(name, _)| !has_started && *name != HOLD_CONFIG && is_unset(name));
     let changes =
         Vec::from_iter(missing.map(|(name, value)| (name.into(), AlterConfigOp::Set, Some(value))));
     if !changes.is_empty() {

@@ -6,20 +6,25 @@
 use std::io::{self, Write};
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, ExitStatus, Stdio};
+use std::time::Duration;
 
 use rustix::io::retry_on_intr;
 use rustix::process::{
-    Pid, Signal, WaitId, WaitIdOptions, kill_process, kill_process_group, waitid,
+    Pid, Signal, WaitId, WaitIdOptions, kill_process_group, test_kill_process_group, waitid,
 };
 use tokio::task::{JoinHandle, spawn_blocking};
+use tokio::time::sleep;
 
 use klamm_platform::platform;
 
-/// Each line has the id of the running job, which may have made a group of its own, or is empty.
+const GROUP_POLL: Duration = Duration::from_millis(20);
+/// Each line has the id of the running job, which may have made a group of its own, or is empty. A job that uses the terminal
+/// would stay stopped for good.
 const GUARD_SCRIPT: &str = r#"
 trap '' HUP INT QUIT TERM
+trap 'trap "" TTOU; echo "klamm: a job is killed, since it wants the terminal" >&2; kill -s KILL 0' TTIN TTOU
 while read -r line; do [ "$line" != leave ] || exit; job=$line; done
-kill -s KILL -- ${job:+-$job $job} 0
+kill -s KILL -- ${job:+-$job $job} 0 2>/dev/null
 "#;
 
 /// Starts one job at a time.
@@ -32,9 +37,12 @@ pub struct Launcher {
 pub struct Job<'a> {
     launcher: &'a mut Launcher,
     child: Child,
+    /// The guard's, or else the job's own.
+    group: Pid,
     /// Ends when the process has exited, which then keeps its id until it is reaped.
     exited: JoinHandle<()>,
-    is_reaped: bool,
+    /// Whether the job's other processes may go on.
+    has_succeeded: bool,
 }
 
 impl Launcher {
@@ -59,7 +67,8 @@ impl Launcher {
             launcher: self,
             child,
             exited,
-            is_reaped: false,
+            group: Pid::from_raw(group).unwrap_or(id),
+            has_succeeded: false,
         })
     }
 
@@ -77,12 +86,7 @@ fn start_guard() -> io::Result<Option<Child>> {
         .args(["-c", GUARD_SCRIPT])
         .env_clear()
         .process_group(0);
-    match shell
-        .stdin(Stdio::piped())
-        .stdout(Stdio::null())
-        .stderr(Stdio::null())
-        .spawn()
-    {
+    match shell.stdin(Stdio::piped()).stdout(Stdio::null()).spawn() {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         started => started.map(Some),
     }
@@ -103,31 +107,41 @@ impl Job<'_> {
         }
     }
 
-    /// For a job that has exited. Its children may go on.
-    pub fn status(mut self) -> io::Result<ExitStatus> {
-        self.is_reaped = true;
+    /// For a job that has exited. If it has failed, its children are killed, or they would overlap with its retry.
+    pub fn finish(mut self) -> io::Result<ExitStatus> {
         self.launcher.tell_guard("");
-        self.child.wait()
+        let status = self.child.wait()?;
+        self.has_succeeded = status.success();
+        Ok(status)
     }
 
-    pub fn signal(&self, signal: Signal) {
-        let id = Pid::from_child(&self.child);
-        let group = self.launcher.guard.as_ref().map_or(id, Pid::from_child);
-        _ = kill_process_group(group, signal);
-        // A job may have made a group of its own, as `timeout` and `setsid` do.
-        if group != id {
-            _ = kill_process_group(id, signal);
+    /// Sends SIGTERM, and waits until all processes of the group have ended.
+    pub async fn terminate(&mut self) {
+        self.signal(Signal::TERM);
+        self.exited().await;
+        self.launcher.tell_guard("leave");
+        _ = self.launcher.guard.take().map(|mut guard| guard.wait());
+        _ = self.child.wait();
+        while test_kill_process_group(self.group).is_ok() {
+            sleep(GROUP_POLL).await;
         }
-        if signal == Signal::KILL {
-            _ = kill_process(id, signal);
+    }
+
+    fn signal(&self, signal: Signal) {
+        _ = kill_process_group(self.group, signal);
+        // A job may have made a group of its own, as `timeout` and `setsid` do.
+        let own = Pid::from_child(&self.child);
+        if own != self.group {
+            _ = kill_process_group(own, signal);
         }
     }
 }
 
 impl Drop for Job<'_> {
     fn drop(&mut self) {
-        if !self.is_reaped {
+        if !self.has_succeeded {
             self.signal(Signal::KILL);
+            _ = self.child.kill();
             _ = self.child.wait();
             _ = self.launcher.guard.take().map(|mut guard| guard.wait());
         }

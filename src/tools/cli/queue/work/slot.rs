@@ -4,7 +4,6 @@ use std::process::ExitStatus;
 use std::slice;
 use std::time::Duration;
 
-use rustix::process::Signal;
 use tokio::time::{Instant, timeout};
 
 use super::lock::{Lock, Lost};
@@ -157,7 +156,7 @@ impl Runner<'_> {
                 return Verdict::Rejected(error.to_string());
             }
             // Ending the worker would let one such record stop all workers for good.
-            Ok(Err(error @ SerdesError::UnknownSchema(_))) => {
+            Ok(Err(error @ (SerdesError::UnknownSchema(_) | SerdesError::InvalidSchema(..)))) => {
                 return Verdict::Failed(error.to_string());
             }
             Ok(Err(error)) => return Verdict::Abandoned(error.into()),
@@ -194,10 +193,9 @@ impl Runner<'_> {
             .await
             .is_ok()
         {
-            return job.status().map(Some);
+            return job.finish().map(Some);
         }
-        job.signal(Signal::TERM);
-        _ = timeout(GRACE, job.exited()).await;
+        _ = timeout(GRACE, job.terminate()).await;
         Ok(None)
     }
 }
