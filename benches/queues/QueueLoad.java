@@ -69,7 +69,6 @@ public class QueueLoad extends Generator {
         configure(ConfigResource.Type.GROUP, "share.record.lock.duration.ms", "60000");
         if (mode.equals("delayed")) {
             configure(ConfigResource.Type.TOPIC, "klamm.delay.max.ms", "86400000");
-            configure(ConfigResource.Type.GROUP, "klamm.share.partition.max.pending", "10000000");
         }
         workers = new Workers(topic, members, mode);
         probeUntil(() -> workers.joined.await(PROBE_INTERVAL_MS, TimeUnit.MILLISECONDS));

@@ -104,7 +104,7 @@ impl World {
             lock_ms: 2_000,
             delivery_limit: 3,
             locks_max: 100,
-            pending_max: 600,
+            pending_max: 300,
             backoff_ms: 500,
             dead_letter_topic: Some("dlq".into()),
             ..MetadataImage::default().share_config("g")
@@ -318,7 +318,7 @@ fn each_planted_fault_is_found() {
         (Fault::SkipsRecords, "a record is lost", 36),
         (Fault::IgnoresDelays, "a record comes early", 2),
         (Fault::IgnoresKeys, "a key is out of order", 1),
-        (Fault::LosesPages, "replay gives another state", 6),
+        (Fault::LosesPages, "replay gives another state", 21),
         (Fault::LosesLocks, "two members hold a record", 1),
         (Fault::ForgetsDeliveries, "a stored count falls", 2),
         (
@@ -340,7 +340,7 @@ fn each_planted_fault_is_found() {
             2,
         ),
         (Fault::KeepsDeadLetters, "a record never finishes", 2),
-        (Fault::IgnoresOwnLease, "a confirmed record comes again", 0),
+        (Fault::IgnoresOwnLease, "a confirmed record comes again", 1),
         (
             Fault::IgnoresPredecessorsLease,
             "a confirmed record comes again",

@@ -56,6 +56,33 @@ fn delayed_records_come_when_due_and_malformed_delays_are_refused() {
 }
 
 #[test]
+fn more_delayed_records_than_may_be_pending_hold_up_no_other() {
+    let queue = Queue::start(&["klamm.share.partition.max.pending=100"]);
+    queue.run("topic alter jobs -c klamm.delay.max.ms=1h");
+    let mut batch = BatchBuilder::default();
+    for number in 0..5_000 {
+        let delay = (3_000_000 + number * 7).to_string();
+        let headers = [Header {
+            key: "klamm.delay.ms",
+            value: Some(delay.as_bytes()),
+        }];
+        batch.append(Timestamp::now(), None, Some(b"later"), &headers);
+    }
+    let batch = batch.build(Codec::None, ProducerStamp::NONE).unwrap();
+    assert!(
+        queue
+            .broker
+            .connect()
+            .produce(TOPIC, 0, -1, batch)
+            .error_code
+            .is_ok()
+    );
+    queue.append(1);
+    assert_eq!(queue.join("a").fetch(9), [(5_000..=5_000, 1)]);
+    assert_eq!(queue.described()["partitions"][0]["delayed"], 5_000);
+}
+
+#[test]
 fn a_key_waits_for_its_earlier_record_through_retries_and_crashes() {
     let queue = Queue::start(&["klamm.share.ordering=key"]);
     for key in ["a", "a", "b"] {

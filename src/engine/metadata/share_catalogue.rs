@@ -76,7 +76,7 @@ pub static PENDING_MAX: ConfigKey = ConfigKey {
     kind: ConfigKind::Int,
     default: "100000",
     broker_synonym: "",
-    doc: "The number of a partition's unfinished records at which its leader stops reading more.",
+    doc: "The number of a partition's unfinished records at which its leader stops reading more. Delayed records don't count.",
     valid: Valid::Between(100, 10_000_000),
 };
 pub static BACKOFF_MAX: ConfigKey = ConfigKey {

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BinaryHeap, VecDeque, btree_map::Entry};
 use std::num::NonZeroU64;
 use std::ops::Range;
 
+use super::calendar::Calendar;
 use klamm_model::{Offset, Timestamp};
 
 /// Consecutive unfinished records of one batch, with the same history. One with a key is a single record.
@@ -46,6 +47,8 @@ type MinHeap<T> = BinaryHeap<Reverse<T>>;
 pub(super) struct Backlog {
     /// By offset.
     ready: MinHeap<Run>,
+    /// Delayed records, until about their time.
+    pub calendar: Calendar,
     timed: MinHeap<(Timestamp, Run)>,
     /// The earliest of those whose time has come. They go first, and by offset, so that each batch is read once for them.
     due: MinHeap<(Run, Timestamp)>,
@@ -75,6 +78,7 @@ impl Backlog {
     /// Adds records that need not wait for their key.
     pub fn put_back(&mut self, run: Run, due: Option<Timestamp>) {
         match due {
+            Some(due) if run.deliveries == 0 => self.calendar.add(run, due),
             Some(due) => self.timed.push(Reverse((due, run))),
             None => self.ready.push(Reverse(run)),
         }
@@ -105,6 +109,11 @@ impl Backlog {
         }
         let mut missing = if self.due.is_empty() { wanted } else { 0 };
         while missing > 0 && self.next_due().is_some_and(|time| time <= now) {
+            if self.calendar.earliest() == self.next_due() {
+                self.timed
+                    .extend(self.calendar.take_earliest().into_iter().map(Reverse));
+                continue;
+            }
             let Reverse((time, run)) = self.timed.pop()?;
             self.due.push(Reverse((run, time)));
             missing -= run.len();
@@ -129,8 +138,10 @@ impl Backlog {
         !self.due.is_empty()
     }
 
+    /// No waiting record is due before this.
     pub fn next_due(&self) -> Option<Timestamp> {
-        self.timed.peek().map(|Reverse((time, _))| *time)
+        let timed = self.timed.peek().map(|Reverse((time, _))| *time);
+        timed.into_iter().chain(self.calendar.earliest()).min()
     }
 
     /// Counts the records that no member could get now.
@@ -140,6 +151,7 @@ impl Backlog {
         early
             .map(|Reverse((_, run))| run.len())
             .chain(behind_keys)
+            .chain([self.calendar.after(now)])
             .sum()
     }
 }

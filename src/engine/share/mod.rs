@@ -11,6 +11,7 @@
 //! | `writer`, `lease` | its writes to the coordinator, and the right to deliver that they give it |
 //! | `partition` | a record's way from the log to its end |
 //! | `backlog` | the records that wait for a member, a time or their key |
+//! | `calendar` | the delayed records among them, packed |
 //! | `locks` | the records that members hold |
 //! | `holds` | the records that groups keep from retention and compaction |
 //! | `messages` | the requests to a share coordinator |
@@ -21,6 +22,7 @@
 //! [ADR 0062](../../../docs/internals/adr/0062-queues.md) has the reasons.
 
 mod backlog;
+mod calendar;
 mod delivery;
 mod group_state;
 mod holds;

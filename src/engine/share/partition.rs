@@ -135,7 +135,7 @@ impl SharePartition {
     /// Where to read more of the log, unless too many records are unfinished.
     pub(super) fn next_to_scan(&self) -> Option<Offset> {
         let room_min = (self.config.pending_max / 10).min(SCAN_RECORDS_MIN);
-        (self.unfinished + room_min <= self.config.pending_max && self.changes.len() < CHANGES_MAX)
+        (self.room() >= room_min && self.changes.len() < CHANGES_MAX)
             .then(|| self.first_unscanned())
     }
 
@@ -163,7 +163,7 @@ impl SharePartition {
                 self.skip_to(offsets.end, RecordState::Finished);
             }
             while self.scanned_to < offsets.end {
-                let room @ 1.. = self.config.pending_max - self.unfinished else {
+                let room @ 1.. = self.room() else {
                     return missing;
                 };
                 let (part, state) = self.advance(offsets.end.min(self.scanned_to + room));
@@ -395,6 +395,11 @@ impl SharePartition {
                 _ => 0,
             });
         self.backlog.delayed(now.wall) + backing_off.sum::<i64>()
+    }
+
+    /// How many more records may be pending. Those in the calendar need little memory, and don't count.
+    fn room(&self) -> i64 {
+        self.config.pending_max - (self.unfinished - self.backlog.calendar.records)
     }
 
     /// Passes the next offsets below `end` that have the same inherited state.

@@ -245,7 +245,13 @@ impl World {
 
     fn check_pending(&mut self, unscanned: Offset) -> Check {
         let is_finished = self.finished();
-        let scanned = visible(&self.records)
+        let undelayed = Vec::from_iter(
+            self.records
+                .iter()
+                .filter(|record| record.due.is_none())
+                .cloned(),
+        );
+        let scanned = visible(&undelayed)
             .map(Offset)
             .take_while(|offset| *offset < unscanned);
         let pending = scanned.filter(|offset| !is_finished(*offset)).count() as i64;
