@@ -46,7 +46,7 @@ test('a queue shows its records and who holds the oldest, and is reset and delet
   node.background(t, 'queue', 'work', 'jobs', '--group', group, '--max', '1', '--', 'sh', '-c', `while [ -e ${node.directory}/busy ]; do sleep 0.1; done`);
   const page = await openConsole(t, node, 'groups');
   await follow(page, group);
-  await eventually(async () => assert.deepEqual(await page.locator('.figures dd').allTextContents(), ['4', '1', '3', '2']));
+  await eventually(async () => assert.deepEqual(await page.locator('.figures dd').allTextContents(), ['4', '1', '3', '2', '0']));
   await see(page.getByRole('row', { name: /jobs-0/ }), 'at 127.0.0.1');
   await assertAccessible(page);
   await follow(page, 'dlq.all');

@@ -124,8 +124,18 @@ async fn look_up_queue(admin: &Admin, group: &mut Group) {
 
 /// A share group's lag in the partitions that it has started. `None` if there are none, or if that of one isn't known.
 pub fn unfinished(partitions: &[QueuePartition]) -> Option<i64> {
-    let started = partitions.iter().filter(|it| it.start.is_some());
-    started.map(|it| it.lag).reduce(|a, b| Some(a? + b?))?
+    total(partitions, |partition| partition.lag)
+}
+
+/// The same for another of their counts.
+pub fn total(
+    partitions: &[QueuePartition],
+    count: fn(&QueuePartition) -> Option<i64>,
+) -> Option<i64> {
+    let started = partitions
+        .iter()
+        .filter(|partition| partition.start.is_some());
+    started.map(count).reduce(|a, b| Some(a? + b?))?
 }
 
 async fn look_up_committed(admin: &Admin, groups: Vec<&mut Group>) -> Missing {

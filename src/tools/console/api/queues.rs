@@ -10,7 +10,7 @@ use crate::error::{ApiError, Result};
 use klamm_client::QueuePartition;
 use klamm_inspect::commands::Command;
 use klamm_inspect::dead_letters::DeadLetters;
-use klamm_inspect::groups::unfinished;
+use klamm_inspect::groups::{total, unfinished};
 use klamm_model::Resource;
 
 #[derive(Serialize, JsonSchema)]
@@ -18,6 +18,10 @@ pub struct QueueDetails {
     name: String,
     /// The sums over the partitions that it has started; null if there are none, or if a leader doesn't answer.
     backlog: Option<QueueBacklog>,
+    /// The records that members have accepted since the last reset. Null likewise, and during an upgrade to 0.5.0.
+    done: Option<Int64>,
+    /// The offsets that were deleted before they were finished. Null like `done`.
+    lost: Option<Int64>,
     members: Vec<Member>,
     topics: Vec<String>,
     partitions: Page<QueueProgress>,
@@ -64,6 +68,8 @@ pub async fn describe(call: &Call, input: DescribeGroup) -> Result<QueueDetails>
         rights: call.rights(Resource::group(&input.name)),
         name: input.name,
         backlog: backlog(&queue.partitions),
+        done: total(&queue.partitions, |partition| partition.accepted).map(Int64),
+        lost: total(&queue.partitions, |partition| partition.lost).map(Int64),
         members: queue.members.into_iter().map(Member::from).collect(),
         topics,
         partitions: Page::of(queue.partitions, input.offset, input.limit)

@@ -22,13 +22,22 @@ export function queuePage() {
         ['Locked', integer(it.backlog?.locked)],
         ['Delayed', integer(it.backlog?.delayed)],
         ['Dead letters', dead?.topic && !error ? integer(dead.count) + (dead.is_partial ? '+' : '') : UNKNOWN],
+        ['Done', integer(it.done)],
       ]),
+      it.lost && it.lost !== '0' ? losses(it.lost) : null,
       error ? h('p.note', null, `The dead letters can’t be counted: ${error.message}`) : dead && deadLetters(group, dead),
       partitions(it),
       members(it),
     ];
   });
   return { title: ['Groups', group], section: 'groups', content };
+}
+
+/** @param {string} lost */
+function losses(lost) {
+  return h('section.callout.diagnosis.warning', null,
+    h('h2', null, status('warning', `${counted(lost, 'record')} lost`)),
+    h('p', null, sentence('They were deleted before the group had finished them. `klamm.share.hold.ms` keeps retention from doing that.')));
 }
 
 /** @param {string} group @param {Schemas['DeadLetterCount']} dead */
