@@ -167,6 +167,9 @@ impl FollowerReplica {
             Place::Here => match divergence(batches, epochs) {
                 // The cut is below the start of the log, so nothing of the log remains.
                 (Some(cut), from) if cut < epochs.start_offset() => (Some(cut), None, from),
+                (_, from) if precedes_deleted(batches.get(from), epochs) => {
+                    (Some(batches[from].base_offset), None, from)
+                }
                 (cut, from) => (None, cut.or_else(|| stray_tail(push, epochs)), from),
             },
         };
@@ -320,6 +323,17 @@ fn divergence(batches: &[PushedBatch], epochs: &impl Epochs) -> (Option<Offset>,
         }
     }
     (None, batches.len())
+}
+
+/// Whether this batch would be the log's first, and may have an earlier epoch than the records that the log has deleted. After
+/// an unclean election those may be of another history, and a segment can't have a lower epoch behind them.
+fn precedes_deleted(first_new: Option<&PushedBatch>, epochs: &impl Epochs) -> bool {
+    let start = epochs.start_offset();
+    let deleted_epoch_max = epochs.epoch_of(start).or(epochs.latest());
+    let precedes = |batch: &PushedBatch| {
+        batch.base_offset == start && Some(batch.leader_epoch) < deleted_epoch_max
+    };
+    start > Offset::ZERO && first_new.is_some_and(precedes)
 }
 
 /// The first record of the log that the leader lacks, as far as the push shows it.

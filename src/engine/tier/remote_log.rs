@@ -185,13 +185,22 @@ impl RemoteLog {
         })
     }
 
-    /// Whether the log has another record where the manifest ends.
+    /// Whether the log has another history where the manifest ends.
     pub fn diverges_from(&self, log: &impl Epochs) -> bool {
-        let epochs = self
+        let Some((end, uploaded)) = self
             .manifest
             .as_ref()
-            .and_then(|it| it.last_epoch.zip(log.epoch_of(it.end + -1)));
-        epochs.is_some_and(|(uploaded, local)| uploaded != local)
+            .and_then(|manifest| Some((manifest.end, manifest.last_epoch?)))
+        else {
+            return false;
+        };
+        match log.epoch_of(end + -1) {
+            Some(local) => local != uploaded,
+            // A log that begins behind the bucket can't continue it with an earlier epoch.
+            None => log
+                .epoch_of(log.start_offset().max(end))
+                .is_some_and(|first| first < uploaded),
+        }
     }
 
     /// `None` if a leader with this log can serve.
@@ -209,7 +218,9 @@ impl RemoteLog {
 
     /// Whether a sleeping leader has to wake up for a [`Recovery`].
     pub fn is_ahead_of(&self, log: &LogSummary) -> bool {
-        let is_later = |it: &ManifestSummary| log.start < it.end && log.last_epoch < it.last_epoch;
+        let is_later = |it: &ManifestSummary| {
+            log.start < it.end.max(log.end) && log.last_epoch < it.last_epoch
+        };
         log.end < self.end() || self.tier().is_some_and(is_later)
     }
 }

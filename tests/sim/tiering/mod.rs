@@ -31,8 +31,18 @@ use world::World;
 const SEEDS: u64 = 25;
 /// A log that starts within a batch diverges there; a snapshot of the producers is lost before it is needed; a node crashes
 /// after it has cut committed records; a follower gets the start of a topic that it doesn't know to be tiered; a deposed leader
-/// deletes records of such a topic.
-const RARE_SEEDS: [u64; 5] = [211, 328, 376, 46, 2_701_040_950];
+/// deletes records of such a topic. After unclean elections: a follower has deleted records of a later epoch than those that it
+/// gets, with none left or with some; a leader's log begins where the bucket ends, with an earlier epoch.
+const RARE_SEEDS: [u64; 8] = [
+    211,
+    328,
+    376,
+    46,
+    2_701_040_950,
+    2_701_050_210,
+    2_701_050_412,
+    2_701_050_879,
+];
 /// What must happen in [`SEEDS`] runs, or the invariants say little.
 const EXPECTED: [&str; 10] = [
     "uploads",
