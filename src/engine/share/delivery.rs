@@ -62,7 +62,7 @@ struct Waiting<F> {
     fetch: F,
     arrived: Uptime,
     /// It gets no records before the write with this number is finished.
-    awaited: Option<(u64, Proof)>,
+    needed_write: Option<(u64, Proof)>,
 }
 
 /// Whether a session has fetched from a partition before.
@@ -139,11 +139,11 @@ impl<F, C> Delivery<F, C> {
     pub fn fetch(&mut self, arrived: Uptime, fetch: F, familiarity: Familiarity) {
         let checks_fence =
             familiarity == Familiarity::New || arrived - self.writer.last_began > FENCE_CHECK_MS;
-        let awaited = checks_fence.then(|| (self.writer.next_number(), Proof::Fence));
+        let needed_write = checks_fence.then(|| (self.writer.next_number(), Proof::Fence));
         self.fetches.push_back(Waiting {
             fetch,
             arrived,
-            awaited,
+            needed_write,
         });
     }
 
@@ -293,7 +293,7 @@ impl<F, C> Delivery<F, C> {
             match fill(&mut first.fetch, &mut self.records, permission) {
                 Filling::Done => drop(self.fetches.pop_front()),
                 // The write in flight may be enough.
-                Filling::NeedsRenewal => first.awaited = Some((finished + 1, Proof::Commit)),
+                Filling::NeedsRenewal => first.needed_write = Some((finished + 1, Proof::Commit)),
                 _ if matches!(self.reading, Reading::Scanning(_) | Reading::Busy) => return None,
                 Filling::NeedsBatch(offset, wanted) => {
                     self.reading = Reading::Busy;
@@ -325,7 +325,7 @@ impl<F, C> Delivery<F, C> {
 impl<F> Waiting<F> {
     /// What the next write must prove for this fetch, after this many finished writes.
     fn needs(&self, finished: u64) -> Option<Proof> {
-        self.awaited
+        self.needed_write
             .filter(|(write, _)| *write > finished)
             .map(|(_, proof)| proof)
     }
