@@ -313,6 +313,8 @@ impl<Waiter> Archiving<Waiter> {
             }
             (_, Ok(Outcome::Taken(point))) => {
                 self.points.taken(point.clone(), now);
+                // The first point has to be listed, and a backup should end after that reading of the bucket.
+                self.agenda.add(Chore::Expiry);
                 self.agenda.add(Chore::Snapshot);
             }
             _ => {}
