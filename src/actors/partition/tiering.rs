@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::leader::Metadata;
 use super::replica::{PartitionGauges, ReplicaContext};
-use klamm_engine::metadata::{TierConfig, TopicConfig};
+use klamm_engine::metadata::TopicConfig;
 use klamm_engine::tier::RemoteLog;
 use klamm_model::{Offset, PartitionId, Timestamp};
 use klamm_storage::log::{Log, LogError, RemovalJob};
@@ -83,15 +83,14 @@ impl Tiering {
 
     /// Deletes old segments: those of a tiered or backed up log only if the metadata show that they are uploaded or deleted.
     pub fn apply_retention(&self, log: &mut Log, now: Timestamp) -> Result<RemovalJob, LogError> {
-        match self.config.tier {
-            Some(TierConfig {
-                local_retention, ..
-            }) => log.apply_local_retention(local_retention, self.remote().released_end(), now),
-            None if self.awaits_backup() => log.apply_retention_below(
-                self.remote().saved_end().min(self.first_held(log, now)),
-                now,
-            ),
-            None => log.apply_retention_below(self.first_held(log, now), now),
+        if let Some(tier) = self.config.tier {
+            let released_end = self.remote().released_end();
+            return log.apply_local_retention(tier.local_retention, released_end, now);
         }
+        let mut end = self.first_held(log, now);
+        if self.awaits_backup() {
+            end = end.min(self.remote().saved_end());
+        }
+        log.apply_retention_below(end, now)
     }
 }

@@ -174,12 +174,12 @@ fn addressee<'a>(topic: &str, batch: &BatchHeader, record: &RecordView<'a>) -> O
 
 fn scanned(rules: ScanRules, record: &RecordView<'_>, is_hidden: bool) -> Scanned {
     // An invalid header is older than the topic's config.
-    let due = record.due(record.timestamp, DELAY_MS_MAX).ok().flatten();
+    let due = || record.due(record.timestamp, DELAY_MS_MAX).ok().flatten();
     let key = record.key.filter(|_| rules.reads_keys);
     Scanned {
         offsets: record.offset..record.offset + 1,
         is_hidden,
-        due: due.filter(|_| rules.reads_delays),
+        due: rules.reads_delays.then(due).flatten(),
         key: key.map(|key| NonZeroU64::MIN | KEY_HASHER.hash_one(key)),
     }
 }

@@ -12,7 +12,7 @@ use klamm_engine::metadata::{OffsetReset, ShareConfig};
 use klamm_engine::share::{
     Answer, EpochHistory, Fence, Lease, Operation, SharePartition, Spans, Writer,
 };
-use klamm_model::{ErrorCode, LeaderEpoch, Offset, Refusal, Timestamp, Uptime};
+use klamm_model::{ErrorCode, LeaderEpoch, Offset, Refusal, Timestamp, Uptime, lock};
 use klamm_protocol::list_offsets::LATEST_TIMESTAMP;
 
 const HISTORY_EPOCHS_MAX: usize = 8;
@@ -75,6 +75,7 @@ impl Place {
         };
         let began = Uptime::now();
         let (fence, start) = self.change(claim).await?;
+        lock(self.shares.resources.partitions.holds()).begin(&self.group, partition.topic_id);
         let lease = match self.shares.resources.peers {
             Some(_) => Lease::after_claim(began, Uptime::now()),
             None => Lease::UNCONTESTED,
