@@ -18,7 +18,7 @@ pub const RENEWALS_CONFIG: &str = "share.renew.acknowledge.enable";
 /// The group config that keeps unfinished records from retention and compaction.
 pub const HOLD_CONFIG: &str = "klamm.share.hold.ms";
 
-/// The configs that keep a new group from skipping the records that exist, and from losing those that wait or fail.
+/// The configs that keep a new group from skipping the records that exist, and from losing records that wait or fail.
 pub fn safe_configs(group: &str) -> [(&'static str, String); 5] {
     let is_legal = |letter: char| letter.is_ascii_alphanumeric() || "._-".contains(letter);
     [

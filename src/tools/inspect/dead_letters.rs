@@ -1,6 +1,6 @@
 //! Finds and counts a share group's dead letters. Groups may share a topic for them, so only a header tells whose each is.
 //!
-//! A redrive commits the offset below which no letter is left. If it leaves a letter and goes on, it lists the later letters
+//! A redrive commits the offset below which no letter is left. If it leaves a letter and continues, it lists the later letters
 //! that it has redriven in *receipts*, which it appends to the same partition.
 
 use std::collections::BTreeSet;

@@ -7,7 +7,7 @@ use serde::Serialize;
 use crate::connection::Bootstrap;
 use crate::error::CliError;
 use crate::output::{Output, Table, Text, counted, or_dash};
-use klamm_client::Admin;
+use klamm_client::{Admin, QueuePartition};
 use klamm_inspect::dead_letters::DeadLetters;
 
 /// List all share groups, with their unfinished records and dead letters
@@ -22,8 +22,7 @@ pub struct List {
 /// Show a share group's members, and what has become of its records
 ///
 /// Each record is UNFINISHED, DONE, FAILED or LOST, counted from the group's last reset. LOCKED and DELAYED are parts of
-/// UNFINISHED. A dash means unknown. Dead letters
-/// count until they are redriven.
+/// UNFINISHED. A dash means unknown. Dead letters count until they are redriven.
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// The group's ID
@@ -120,24 +119,14 @@ async fn describe(admin: &Admin, group: &str) -> Result<Option<Described>, CliEr
         Some(dead) => dead.count().await.ok(),
         None => None,
     };
+    let total =
+        |count: fn(&QueuePartition) -> Option<i64>| queue.partitions.iter().map(count).sum();
     Ok(Some(Described {
         group: group.into(),
-        unfinished: queue.partitions.iter().map(|it| it.lag).sum(),
-        done: queue
-            .partitions
-            .iter()
-            .map(|partition| partition.accepted)
-            .sum(),
-        failed: queue
-            .partitions
-            .iter()
-            .map(|partition| partition.failed)
-            .sum(),
-        lost: queue
-            .partitions
-            .iter()
-            .map(|partition| partition.lost)
-            .sum(),
+        unfinished: total(|partition| partition.lag),
+        done: total(|partition| partition.accepted),
+        failed: total(|partition| partition.failed),
+        lost: total(|partition| partition.lost),
         dead_letters: count.map(|it| it.found),
         may_have_more_dead_letters: count.is_some_and(|it| it.is_partial),
         dead_letter_topic: dead.map(|it| it.topic),

@@ -62,7 +62,7 @@ pub struct Args {
     /// Exit after this many deliveries
     #[arg(short = 'n', long, value_name = "N")]
     max: Option<u64>,
-    /// Exit when the group has finished all records of the topic, also those that are delayed or wait for a retry
+    /// Exit when the group has finished all records of the topic, including delayed records and retries
     #[arg(long)]
     until_empty: bool,
     /// Give the command JSON for a value with a schema from the registry. A value that doesn't match its schema

@@ -1,4 +1,4 @@
-//! Prepares a worker's share group. With Kafka's defaults, a group would skip the jobs that are waiting, and drop those that fail.
+//! Prepares a worker's share group. With Kafka's defaults, a group would skip the jobs that are waiting, and drop failing jobs.
 
 use super::lock::Renewals;
 use crate::error::CliError;
