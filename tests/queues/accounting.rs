@@ -1,5 +1,5 @@
-//! Real workers on three nodes, with jobs of random size and codec, signals, redrives, short retention, added partitions and
-//! killed nodes. The jobs keep a journal, by which [`model`] accounts for each of them.
+//! Real workers with few rights on three nodes, with jobs of random size, codec, key and delay, signals, redrives, short
+//! retention, added partitions, and killed or frozen nodes. The jobs keep a journal, by which [`model`] accounts for each of them.
 //!
 //! `KLAMM_CHAOS_SECONDS` sets the duration, and `KLAMM_SEED` the actions.
 
@@ -13,27 +13,42 @@ use klamm::client::{Client, ProducerConfig, ProducerRecord};
 use klamm::model::{BrokerId, Timestamp};
 use klamm_harness::rng::Rng;
 use klamm_harness::wait::retry;
-use klamm_harness::{Cluster, env_number, eventually};
+use klamm_harness::{Cluster, Node, env_number, eventually};
 use rustix::process::Signal;
 use serde_json::Value;
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
 use crate::*;
-use model::Model;
+use model::{Job, Model};
 
-/// Only [`GROUP`] rejects jobs.
-const GROUPS: [&str; 2] = [GROUP, "others"];
+/// Only [`GROUP`] rejects jobs. Each group has a user of the same name.
+const GROUPS: [&str; 3] = [GROUP, "others", ORDERED];
+/// The group with `klamm.share.ordering=key`.
+const ORDERED: &str = "ordered";
+const KEYS: usize = 24;
 const RETENTION_MS: i64 = 1_500;
+const DELAY_MS_MAX: usize = 1_000;
+/// What the guide says that a redrive needs.
+const REDRIVERS_RIGHTS: [&str; 8] = [
+    "write topic jobs",
+    "write topic dlq.workers",
+    "read topic dlq.workers",
+    "write transactional-id workers.redrive",
+    "read group workers.redrive",
+    "describe group workers",
+    "describe-configs group workers",
+    "describe topic jobs",
+];
 /// Its arguments are the group and a directory. Each seventh job is rejected at the first offset where it is seen, and each
 /// fifth fails once.
 const JOB: &str = r#"
-read -r id; bytes=$(wc -c); place=$KLAMM_PARTITION-$KLAMM_OFFSET; code=0
+read -r id; bytes=$(wc -c); place=$KLAMM_PARTITION-$KLAMM_OFFSET; began=$(date +%s%3N); code=0
 ln -s $place $2/$1-$id 2>/dev/null
 [ $((id % 11)) != 0 ] || sleep 0.3
 [ $((id % 5)) != 0 ] || [ $KLAMM_DELIVERY_COUNT != 1 ] || code=1
 [ $((id % 7)) != 0 ] || [ $1 != workers ] || [ $(readlink $2/$1-$id) != $place ] || code=65
-echo $1 $id $place $bytes $code >>$2/journal
+echo $1 $id $place $bytes $began $code >>$2/journal
 exit $code
 "#;
 
@@ -52,7 +67,12 @@ struct Scene {
 
 impl Scene {
     fn begin() -> Scene {
-        let settings = [("KLAMM__LOG__RETENTION_CHECK_INTERVAL_MS", "200")];
+        let settings = [
+            ("KLAMM__LOG__RETENTION_CHECK_INTERVAL_MS", "200"),
+            ("KLAMM__LISTENERS__NATIVE__AUTHENTICATION", "none,scram"),
+            ("KLAMM__SECURITY__AUTHORIZATION", "acls"),
+            ("KLAMM__SECURITY__SUPER_USERS", "User:ANONYMOUS"),
+        ];
         let (cluster, runtime) = (
             Cluster::start_with(3, |_, _, address| address.into(), &settings),
             Runtime::new().unwrap(),
@@ -73,6 +93,11 @@ impl Scene {
             partitions: 1,
             model,
         };
+        scene.create_users();
+        scene.set_ordering("key");
+        scene.insist(&format!(
+            "topic alter jobs -c klamm.delay.max.ms={DELAY_MS_MAX}"
+        ));
         // A group holds nothing before its first worker.
         scene.produce();
         scene.drain();
@@ -87,8 +112,37 @@ impl Scene {
         retry(line, || run(&self.cluster.bootstrap(), line))
     }
 
+    fn create_users(&self) {
+        for group in GROUPS {
+            let profile = self.profile(group);
+            self.insist(&format!(
+                "user create {group} --consume jobs --group {group} --out {profile}"
+            ));
+        }
+        let profile = self.profile("redriver");
+        self.insist(&format!("user create redriver --out {profile}"));
+        for right in REDRIVERS_RIGHTS {
+            self.insist(&format!("acl add --user redriver {right}"));
+        }
+    }
+
+    fn profile(&self, user: &str) -> String {
+        format!("{}/{user}", self.dir.path().display())
+    }
+
+    fn set_ordering(&self, ordering: &str) {
+        self.insist(&format!(
+            "config set --group {ORDERED} klamm.share.ordering={ordering}"
+        ));
+    }
+
     fn spawn(&self, line: &str) -> Process {
         Process::start(command(&self.cluster.bootstrap(), line), false)
+    }
+
+    fn spawn_redrive(&self) -> Process {
+        let profile = self.profile("redriver");
+        self.spawn(&format!("queue redrive workers --profile {profile}"))
     }
 
     fn described(&self, group: &str) -> Value {
@@ -96,28 +150,45 @@ impl Scene {
     }
 
     fn act(&mut self) {
-        match self.rng.below(40) {
-            0..16 => self.produce(),
-            16..24 => self.start_workers(),
-            24..30 => self.signal_a_worker(),
-            30..34 => self.redrives.push(self.spawn("queue redrive workers")),
-            34..37 => self.interrupt_a_redrive(),
-            37 => self.let_retention_pass(),
-            38 if self.partitions < 6 => {
-                self.partitions += 1;
-                self.insist(&format!(
-                    "topic alter jobs --partitions {}",
-                    self.partitions
-                ));
-            }
-            _ => {
-                self.cluster
-                    .node(BrokerId(1 + self.rng.below(3) as i32))
-                    .kill_and_restart();
-                self.runtime.block_on(self.cluster.await_in_sync(TOPIC));
-            }
+        self.redrives.retain_mut(Process::is_running);
+        match self.rng.below(80) {
+            0..32 => self.produce(),
+            32..48 => self.start_workers(),
+            48..60 => self.signal_a_worker(),
+            60..68 => self.redrives.push(self.spawn_redrive()),
+            68..74 => self.interrupt_a_redrive(),
+            74..76 => self.let_retention_pass(),
+            76 if self.partitions < 6 => self.add_a_partition(),
+            77 => self.harm_a_node(|node, pause| {
+                node.pause();
+                sleep(pause);
+                node.resume();
+            }),
+            _ => self.harm_a_node(|node, _| node.kill_and_restart()),
         }
         sleep(self.rng.duration_below(Duration::from_millis(300)));
+    }
+
+    /// The fault also gets a random duration.
+    fn harm_a_node(&mut self, fault: impl FnOnce(&mut Node, Duration)) {
+        let node = self.cluster.node(BrokerId(1 + self.rng.below(3) as i32));
+        fault(node, self.rng.duration_below(Duration::from_secs(8)));
+        self.runtime.block_on(self.cluster.await_in_sync(TOPIC));
+    }
+
+    /// If the brokers refuse, it follows their advice.
+    fn add_a_partition(&mut self) {
+        let line = format!("topic alter jobs --partitions {}", self.partitions + 1);
+        if run(&self.cluster.bootstrap(), &line).is_err() {
+            eventually("the ordered jobs are finished", || {
+                self.start_workers();
+                self.described(ORDERED)["unfinished"] == 0
+            });
+            self.set_ordering("none");
+            self.insist(&line);
+            self.set_ordering("key");
+        }
+        self.partitions += 1;
     }
 
     fn produce(&mut self) {
@@ -138,14 +209,26 @@ impl Scene {
         self.runtime.block_on(async {
             let producer = self.client.producer(config);
             for _ in 0..count {
-                let value = [
-                    format!("{}\n", self.model.add_job(padding.len())).as_bytes(),
-                    &padding,
-                ]
-                .concat();
-                let partition = Some(self.rng.below(self.partitions) as i32);
+                let delay_ms = self
+                    .rng
+                    .below(8 * DELAY_MS_MAX)
+                    .saturating_sub(7 * DELAY_MS_MAX);
+                let job = Job {
+                    size: padding.len(),
+                    key: self.rng.below(KEYS),
+                    due: Timestamp::now().0 + delay_ms as i64,
+                };
+                let (key, due) = (job.key.to_string(), job.due.to_string());
+                let headers = [Header {
+                    key: "klamm.deliver.at",
+                    value: Some(due.as_bytes()),
+                }];
+                let id = format!("{}\n", self.model.add_job(job));
+                let value = [id.as_bytes(), &padding].concat();
                 let record = ProducerRecord {
-                    partition,
+                    partition: Some((job.key % self.partitions) as i32),
+                    key: Some(key.as_bytes()),
+                    headers: &headers[..usize::from(delay_ms > 0)],
                     ..ProducerRecord::to(TOPIC).value(&value)
                 };
                 producer.send(record).await.unwrap().await.unwrap();
@@ -160,13 +243,11 @@ impl Scene {
         }
         for group in GROUPS {
             for _ in self.workers.iter().filter(|(own, _)| *own == group).count()..2 {
-                let dir = self.dir.path().display();
-                self.workers.push((
-                    group,
-                    self.spawn(&format!(
-                        "queue work jobs -g {group} -- sh {dir}/job {group} {dir}"
-                    )),
+                let (dir, profile) = (self.dir.path().display(), self.profile(group));
+                let worker = self.spawn(&format!(
+                    "queue work jobs -g {group} --profile {profile} -- sh {dir}/job {group} {dir}"
                 ));
+                self.workers.push((group, worker));
             }
         }
     }
@@ -188,7 +269,7 @@ impl Scene {
     }
 
     fn interrupt_a_redrive(&mut self) {
-        let redrive = self.spawn("queue redrive workers");
+        let redrive = self.spawn_redrive();
         sleep(self.rng.duration_below(Duration::from_millis(200)));
         redrive.signal(self.rng.pick(&[Signal::INT, Signal::KILL]).unwrap());
         self.redrives.push(redrive);
@@ -209,7 +290,7 @@ impl Scene {
             .for_each(|mut redrive| _ = redrive.wait());
         eventually("all jobs are finished", || {
             self.start_workers();
-            _ = run(&self.cluster.bootstrap(), "queue redrive workers");
+            self.spawn_redrive().wait();
             let is_empty = |queue: Value| {
                 queue["unfinished"] == 0
                     && queue["dead_letters"] == 0
@@ -234,17 +315,11 @@ fn every_job_is_accounted_for_through_kills_signals_and_redrives() {
     scene.drain();
     let letters = scene.insist("consume dlq.workers --raw --format %h");
     let journal = fs::read_to_string(scene.dir.path().join("journal")).unwrap();
+    scene.model.check_order(ORDERED, &journal).unwrap();
     for group in GROUPS {
         let described = scene.described(group);
-        scene
-            .model
-            .check(
-                group,
-                &journal,
-                if group == GROUP { &letters } else { "" },
-                &described,
-            )
-            .unwrap();
+        let letters = if group == GROUP { &letters } else { "" };
+        (scene.model.check(group, &journal, letters, &described)).unwrap();
         println!(
             "{group}: {} done, {} failed",
             described["done"], described["failed"]
