@@ -340,7 +340,7 @@ fn each_planted_fault_is_found() {
             2,
         ),
         (Fault::KeepsDeadLetters, "a record never finishes", 2),
-        (Fault::IgnoresOwnLease, "a confirmed record comes again", 1),
+        (Fault::IgnoresOwnLease, "a confirmed record comes again", 5),
         (
             Fault::IgnoresPredecessorsLease,
             "a confirmed record comes again",

@@ -57,7 +57,12 @@ fn delayed_records_come_when_due_and_malformed_delays_are_refused() {
 
 #[test]
 fn more_delayed_records_than_may_be_pending_hold_up_no_other() {
-    let queue = Queue::start(&["klamm.share.partition.max.pending=100"]);
+    read_past_delayed_records("klamm.share.ordering=none");
+    read_past_delayed_records("klamm.share.ordering=key");
+}
+
+fn read_past_delayed_records(ordering: &str) {
+    let queue = Queue::start(&["klamm.share.partition.max.pending=100", ordering]);
     queue.run("topic alter jobs -c klamm.delay.max.ms=1h");
     let mut batch = BatchBuilder::default();
     for number in 0..5_000 {
@@ -66,7 +71,7 @@ fn more_delayed_records_than_may_be_pending_hold_up_no_other() {
             key: "klamm.delay.ms",
             value: Some(delay.as_bytes()),
         }];
-        batch.append(Timestamp::now(), None, Some(b"later"), &headers);
+        batch.append(Timestamp::now(), Some(b"a"), Some(b"later"), &headers);
     }
     let batch = batch.build(Codec::None, ProducerStamp::NONE).unwrap();
     assert!(
@@ -113,6 +118,8 @@ fn a_topic_that_is_read_in_the_order_of_its_keys_gets_no_more_partitions() {
         error.contains("workers reads jobs in the order of its keys"),
         "{error}"
     );
+    queue.run("config set --group other klamm.share.ordering=key");
+    assert!(queue.try_run("topic alter other --partitions 5").is_err());
     queue.run("config set --group workers klamm.share.ordering=none");
     queue.run("topic alter jobs --partitions 4");
 }

@@ -18,6 +18,7 @@ use klamm_engine::share::{Counts, Delivery, Effect, Familiarity, Scanned};
 use klamm_model::{Now, Refusal, Uptime, lock};
 
 const PRUNE_EVERY: usize = 64;
+const WARNING_INTERVAL_MS: i64 = 600_000;
 
 pub(super) type Core = Delivery<Order, Confirmation>;
 type ActorContext = Context<ShareActor>;
@@ -33,6 +34,7 @@ pub(super) struct Serving {
     /// Notified when the log grows after a scan that found nothing.
     more: Arc<Notify>,
     timer: Option<(Uptime, SpawnHandle)>,
+    next_warning: Uptime,
 }
 
 impl Serving {
@@ -44,6 +46,7 @@ impl Serving {
             configured: None,
             more: Arc::default(),
             timer: None,
+            next_warning: Uptime::now(),
         };
         serving.await_records(context);
         serving
@@ -110,7 +113,10 @@ impl Serving {
                     |_, chunk| chunk,
                 );
             }
-            Effect::Exhausted => self.core.fetches().for_each(Order::stop_looking),
+            Effect::Exhausted => {
+                self.core.fetches().for_each(Order::stop_looking);
+                self.warn_if_full();
+            }
             Effect::Write(operation) => {
                 after(
                     context,
@@ -199,6 +205,17 @@ impl Serving {
         });
         if let Some((_, replaced)) = self.timer.replace((at, timer)) {
             context.cancel_future(replaced);
+        }
+    }
+
+    /// For a member that gets nothing.
+    fn warn_if_full(&mut self) {
+        if self.core.records.is_full() && self.next_warning <= Uptime::now() {
+            self.next_warning = Uptime::now() + WARNING_INTERVAL_MS;
+            log::warn!(
+                "share-partition {} has reached klamm.share.partition.max.pending, so later records wait too",
+                self.place.status.name()
+            );
         }
     }
 

@@ -41,6 +41,9 @@ impl Run {
     }
 }
 
+/// Each takes 40 bytes.
+const DELAYED_BEHIND_KEYS_MAX: i64 = 1_000_000;
+
 type MinHeap<T> = BinaryHeap<Reverse<T>>;
 
 #[derive(Default)]
@@ -48,18 +51,21 @@ pub(super) struct Backlog {
     /// By offset.
     ready: MinHeap<Run>,
     /// Delayed records, until about their time.
-    pub calendar: Calendar,
+    calendar: Calendar,
     timed: MinHeap<(Timestamp, Run)>,
     /// The earliest of those whose time has come. They go first, and by offset, so that each batch is read once for them.
     due: MinHeap<(Run, Timestamp)>,
     /// For each key with an unfinished record, the records behind that one.
     keys: BTreeMap<NonZeroU64, VecDeque<(Run, Option<Timestamp>)>>,
+    /// How many of these records have a time.
+    delayed_behind_keys: i64,
 }
 
 impl Backlog {
     /// Adds records that were just read from the log.
     pub fn add(&mut self, run: Run, due: Option<Timestamp>) {
         if let Some(Entry::Occupied(mut behind)) = run.key.map(|key| self.keys.entry(key)) {
+            self.delayed_behind_keys += i64::from(due.is_some());
             return behind.get_mut().push_back((run, due));
         }
         self.take_key(run);
@@ -88,7 +94,10 @@ impl Backlog {
     pub fn free_key(&mut self, run: Run) {
         let Some(key) = run.key else { return };
         match self.keys.get_mut(&key).and_then(VecDeque::pop_front) {
-            Some((next, due)) => self.put_back(next, due),
+            Some((next, due)) => {
+                self.delayed_behind_keys -= i64::from(due.is_some());
+                self.put_back(next, due);
+            }
             None => drop(self.keys.remove(&key)),
         }
     }
@@ -132,6 +141,11 @@ impl Backlog {
         let Reverse(mut run) = self.ready.pop()?;
         self.ready.extend(run.split_off(count).map(Reverse));
         Some(run)
+    }
+
+    /// The delayed records that don't count as pending, so that the leader reads past them.
+    pub fn set_aside(&self) -> i64 {
+        self.calendar.records + self.delayed_behind_keys.min(DELAYED_BEHIND_KEYS_MAX)
     }
 
     pub fn has_due(&self) -> bool {

@@ -134,9 +134,12 @@ impl SharePartition {
 
     /// Where to read more of the log, unless too many records are unfinished.
     pub(super) fn next_to_scan(&self) -> Option<Offset> {
-        let room_min = (self.config.pending_max / 10).min(SCAN_RECORDS_MIN);
-        (self.room() >= room_min && self.changes.len() < CHANGES_MAX)
-            .then(|| self.first_unscanned())
+        (!self.is_full() && self.changes.len() < CHANGES_MAX).then(|| self.first_unscanned())
+    }
+
+    /// Whether so many records are pending that later records must wait too.
+    pub fn is_full(&self) -> bool {
+        self.room() < (self.config.pending_max / 10).min(SCAN_RECORDS_MIN)
     }
 
     /// The first offset that is neither scanned nor known to be finished.
@@ -397,9 +400,9 @@ impl SharePartition {
         self.backlog.delayed(now.wall) + backing_off.sum::<i64>()
     }
 
-    /// How many more records may be pending. Those in the calendar need little memory, and don't count.
+    /// How many more records may be pending.
     fn room(&self) -> i64 {
-        self.config.pending_max - (self.unfinished - self.backlog.calendar.records)
+        self.config.pending_max - (self.unfinished - self.backlog.set_aside())
     }
 
     /// Passes the next offsets below `end` that have the same inherited state.

@@ -68,9 +68,12 @@ async fn check_key_order(
                 "Can't find out whether a share group reads the topic in the order of its keys.",
             )
         })?;
-        if read
-            .iter()
-            .any(|state| state.partition.topic_id == topic.id)
+        // By default, a worker's group has the name of its topic.
+        let is_about_to_read = read.is_empty() && group == name;
+        if is_about_to_read
+            || read
+                .iter()
+                .any(|state| state.partition.topic_id == topic.id)
         {
             let group = match session.allows(Operation::Describe, Resource::group(group)) {
                 true => format!("The share group {group}"),
