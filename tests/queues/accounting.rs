@@ -38,7 +38,7 @@ const REDRIVERS_RIGHTS: [&str; 8] = [
     "read group workers.redrive",
     "describe group workers",
     "describe-configs group workers",
-    "describe topic jobs",
+    "describe-configs topic jobs",
 ];
 /// Its arguments are the group and a directory. Each seventh job is rejected at the first offset where it is seen, and each
 /// fifth fails once.

@@ -235,3 +235,54 @@ fn a_dead_letter_of_a_deleted_topic_stays_until_the_topic_is_back_or_it_is_given
         );
     }
 }
+
+#[test]
+fn a_redrive_replaces_a_newer_value_only_on_request() {
+    let queue = Queue::start(&[DEAD_LETTERS]);
+    queue.run("topic alter jobs -c cleanup.policy=compact");
+    queue.write("a", &[]);
+    queue.reject(1);
+    assert!(queue.try_run(REDRIVE).unwrap_err().contains("compacted"));
+    assert_eq!(
+        queue.run(&format!("{REDRIVE} --overwrite")),
+        "redrove 1 dead letter\n"
+    );
+}
+
+#[test]
+fn a_filter_that_is_empty_or_mistyped_redrives_nothing() {
+    let queue = Queue::start(&[DEAD_LETTERS]);
+    queue
+        .broker
+        .connect()
+        .append(TOPIC, &[r#"{"customer":42}"#]);
+    queue.reject(1);
+    for (filter, cause) in [("", "empty"), ("value.custmer!=42", "missing")] {
+        let error = queue
+            .try_run(&format!("{REDRIVE} --filter={filter}"))
+            .unwrap_err();
+        assert!(error.contains(cause), "{error}");
+    }
+    assert_eq!(queue.described()["dead_letters"], 1);
+}
+
+#[test]
+fn jobs_and_receipts_are_never_mistaken_for_each_other() {
+    let queue = Queue::start(&[DEAD_LETTERS]);
+    queue.append(1);
+    let headers = [
+        ("__dlq.redriven.group", GROUP),
+        ("__dlq.errors.record.omitted", "true"),
+    ];
+    queue.write("odd", &headers);
+    queue.reject(2);
+    assert_eq!(
+        queue.run(&format!("{REDRIVE} --filter key=odd")),
+        "redrove 1 dead letter\n"
+    );
+    assert_eq!(queue.described()["dead_letters"], 1);
+    assert_eq!(
+        queue.run("queue work dlq.workers -g alerts --until-empty -- cat"),
+        "jobjob"
+    );
+}

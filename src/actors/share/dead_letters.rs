@@ -28,6 +28,13 @@ use klamm_remote::RECORDS_BYTES_MAX;
 
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(5);
 const RETRIES: Backoff = Backoff::new(Duration::from_millis(20), RETRY_DELAY_MAX);
+/// These headers of a record would say something false about its letter.
+const DROPPED_HEADERS: [&str; 4] = [
+    ADDRESSEE_HEADER,
+    DELAY_HEADER,
+    DELIVER_AT_HEADER,
+    "__dlq.errors.record.omitted",
+];
 
 /// A record that has failed: its offset, its number of deliveries, and why it is given up.
 type Failure = (Offset, u8, Cause);
@@ -214,7 +221,7 @@ impl Letters {
         let own = record
             .iter()
             .flat_map(|it| it.headers.iter())
-            .filter(|it| ![ADDRESSEE_HEADER, DELAY_HEADER, DELIVER_AT_HEADER].contains(&it.key));
+            .filter(|header| !DROPPED_HEADERS.contains(&header.key));
         let headers = Vec::from_iter(own.chain(added.iter().map(|(key, value)| Header {
             key,
             value: Some(value.as_bytes()),

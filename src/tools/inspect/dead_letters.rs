@@ -119,7 +119,7 @@ impl DeadLetters {
             let page = self.read(partition, offsets.clone()).await?;
             for record in page.records() {
                 letters.extend(self.is_letter(&record).then_some(record.offset));
-                if header(&record, |name| name == RECEIPT_HEADER) == Some(&self.group) {
+                if self.is_receipt(&record) {
                     let listed = String::from_utf8_lossy(record.value.unwrap_or_default());
                     redriven.extend(
                         listed
@@ -137,6 +137,12 @@ impl DeadLetters {
     /// Whether this is one of the group's letters.
     pub fn is_letter(&self, record: &RecordView<'_>) -> bool {
         origin(record, "group") == Some(&self.group)
+    }
+
+    /// A letter has the headers of its record, which can be anything.
+    fn is_receipt(&self, record: &RecordView<'_>) -> bool {
+        origin(record, "group").is_none()
+            && header(record, |name| name == RECEIPT_HEADER) == Some(&self.group)
     }
 
     /// Reads the first of these offsets. The page is empty while a transaction is open there.

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use crate::connection::Bootstrap;
 use crate::error::CliError;
-use crate::output::{Output, Table, Text, counted, or_dash};
+use crate::output::{Output, Table, Text, counted, or_dash, warn};
 use klamm_client::{Admin, QueuePartition};
 use klamm_inspect::dead_letters::DeadLetters;
 
@@ -114,11 +114,17 @@ async fn describe(admin: &Admin, group: &str) -> Result<Option<Described>, CliEr
         return Ok(None);
     };
     // They need further rights.
-    let dead = DeadLetters::of(admin, group).await.ok().flatten();
-    let count = match &dead {
-        Some(dead) => dead.count().await.ok(),
-        None => None,
+    let (dead, count) = match DeadLetters::of(admin, group).await {
+        Ok(Some(dead)) => {
+            let count = dead.count().await;
+            (Some(dead), count.map(Some))
+        }
+        other => (None, other.map(|_| None)),
     };
+    let count = count.unwrap_or_else(|error| {
+        warn(&format!("can't count the dead letters of {group}: {error}"));
+        None
+    });
     let total =
         |count: fn(&QueuePartition) -> Option<i64>| queue.partitions.iter().map(count).sum();
     Ok(Some(Described {
@@ -164,7 +170,7 @@ fn text(queue: &Described) -> Text {
     }
     if let Some(lost @ 1..) = queue.lost {
         heading += &format!(
-            ", {} lost to retention or deletion",
+            ", up to {} lost to retention or deletion",
             counted(lost as u64, "record")
         );
     }

@@ -35,7 +35,7 @@ pub struct Args {
     /// The group's ID
     group: String,
     /// Redrive only the letters that pass this filter, as in `klamm consume`; repeat the option to require several
-    #[arg(long = "filter", value_name = "FILTER")]
+    #[arg(long = "filter", value_name = "FILTER", value_parser = filter)]
     filters: Vec<Condition>,
     /// Filter the bytes of keys and values, without their schemas
     #[arg(long)]
@@ -43,12 +43,23 @@ pub struct Args {
     /// Give up the letters that lack their record, or are from partitions that the group no longer reads
     #[arg(long)]
     skip_unknown: bool,
+    /// Also redrive to compacted topics, where a job replaces any newer value of its key
+    #[arg(long)]
+    overwrite: bool,
     #[command(flatten)]
     avro_json: AvroJsonArg,
     #[command(flatten)]
     registry: RegistryAddress,
     #[command(flatten)]
     bootstrap: Bootstrap,
+}
+
+/// An unset variable must not choose all letters.
+fn filter(text: &str) -> Result<Condition, String> {
+    match text.trim() {
+        "" => Err("it is empty; leave it out to redrive all letters".into()),
+        _ => text.parse(),
+    }
 }
 
 /// What outlasts a round.
@@ -90,7 +101,6 @@ async fn redrive(args: &Args, client: &Client, progress: &Progress) -> Result<()
             Err(Stop::Failed(error)) => return Err(error),
         }
     };
-    chooser.report_misses();
     problems
         .iter()
         .take(PROBLEMS_SHOWN)

@@ -82,6 +82,7 @@ impl Round<'_> {
                 CliError::failed(format!("{group} has no {DEAD_LETTER_TOPIC_CONFIG}")).into(),
             );
         };
+        chooser.try_filters(&dead).await?;
         let mut round = Round {
             group,
             dead,
@@ -213,7 +214,12 @@ impl Round<'_> {
             listed.extend(position.first_left.map(|_| letter.offset.to_string()));
         }
         if !listed.is_empty() {
-            let (listed, headers) = (listed.join(","), [header(RECEIPT_HEADER, self.group)]);
+            // A share group that works on the dead letters must not take it for a job.
+            let (listed, nobody) = (listed.join(","), format!("{}:", self.dead.topic));
+            let headers = [
+                header(RECEIPT_HEADER, self.group),
+                header(ADDRESSEE_HEADER, &nobody),
+            ];
             let receipt = ProducerRecord {
                 partition: Some(position.partition),
                 value: Some(listed.as_bytes()),
@@ -285,7 +291,7 @@ fn explain(group: &str, error: TransactionError) -> CliError {
             if error.code() == Some(ErrorCode::TransactionalIdAuthorizationFailed) =>
         {
             format!(
-                "a redrive needs Write on the transactional id {}",
+                "a redrive needs Write on the transactional id {0}; an administrator can run `klamm acl add --user NAME write transactional-id {0}`",
                 redrive_group(group)
             )
         }
