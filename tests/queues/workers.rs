@@ -68,6 +68,10 @@ fn a_worker_that_is_set_up_wrongly_takes_no_record() {
         (&script("a", "#!/bin/sh\n", 0o644), "chmod +x"),
         (&script("b", "#!/usr/bin/env sh\r\n", 0o755), "CRLF"),
         (&script("c", "#! /bin/missing -e\n", 0o755), "interpreter"),
+        (
+            &script("d", "#!/usr/bin/env python9\n", 0o755),
+            "interpreter",
+        ),
         ("false", "can't take dead letters"),
     ] {
         let error = queue
@@ -80,6 +84,7 @@ fn a_worker_that_is_set_up_wrongly_takes_no_record() {
 
 /// Says that it runs, and then outlasts any test in a child process.
 const ENDLESS: &str = "sh -c echo started $KLAMM_DELIVERY_COUNT >&2; sleep 900 | cat";
+const ENDLESS_IN_OWN_GROUP: &str = "sh -c timeout 900 sh -ec 'echo started >&2; sleep 900'; true";
 
 #[test]
 fn a_connection_that_holds_a_lock_is_not_idle() {
@@ -123,7 +128,11 @@ fn a_worker_follows_new_partitions_and_a_topic_that_is_created_again() {
 
 #[test]
 fn a_job_and_its_children_end_with_their_worker() {
-    for job in [ENDLESS, &format!("timeout 900 {ENDLESS}")] {
+    for job in [
+        ENDLESS,
+        &format!("timeout 900 {ENDLESS}"),
+        ENDLESS_IN_OWN_GROUP,
+    ] {
         let queue = Queue::start(&[]);
         queue.append(1);
         let mut worker = queue.spawn(&format!("queue work jobs -g workers -- {job}"));
@@ -321,4 +330,83 @@ fn values_are_decoded_by_their_schema_and_a_missing_registry_costs_no_attempt() 
     assert!(work(&nowhere).unwrap_err().contains("--registry"));
     assert_eq!(work(&registry).unwrap(), "1 {\"n\":7}\n1 plain\n");
     assert_eq!(queue.described()["dead_letters"], 1);
+}
+
+#[test]
+fn a_timeout_ends_children_that_have_a_process_group_of_their_own() {
+    let queue = Queue::start(&[]);
+    queue.append(1);
+    let mut worker = queue.spawn(&format!(
+        "queue work jobs -g workers --timeout 2s -n 1 -- {ENDLESS_IN_OWN_GROUP}"
+    ));
+    assert!(worker.wait().success());
+    assert!(worker.log().contains("started"), "{}", worker.log());
+}
+
+#[test]
+fn last_retries_run_one_at_a_time() {
+    let (queue, dir) = (
+        Queue::start(&["share.delivery.count.limit=2"]),
+        tempfile::tempdir().unwrap(),
+    );
+    queue.append(3);
+    let alone = format!(
+        "cd {}; mkdir busy && sleep 0.3 && rmdir busy",
+        dir.path().display()
+    );
+    queue.run(&format!(
+        "queue work jobs -g workers -P 3 --until-empty -- sh -c [ $KLAMM_DELIVERY_COUNT = 2 ] || exit; {alone}"
+    ));
+    assert_eq!(queue.described()["done"], 3);
+}
+
+#[test]
+fn an_output_that_nobody_reads_costs_no_attempt() {
+    let queue = Queue::start(&[]);
+    queue.append(1);
+    let (_, closed) = std::io::pipe().unwrap();
+    let mut worker = command(
+        &queue.broker.address.to_string(),
+        "queue work jobs -g workers --until-empty -- cat",
+    );
+    let output = worker.stdout(closed).output().unwrap();
+    assert!(!output.status.success());
+    assert!(String::from_utf8_lossy(&output.stderr).contains("nobody reads"));
+    assert_eq!(queue.join("a").fetch(9), [(0..=0, 1)]);
+}
+
+#[test]
+fn a_worker_that_is_stopped_before_the_queue_is_empty_says_so() {
+    let queue = Queue::start(&[]);
+    queue.append(2);
+    let job = "sh -c kill $PPID; kill -s INT $PPID; sleep 1";
+    let mut worker = queue.spawn(&format!(
+        "queue work jobs -g workers --until-empty -- {job}"
+    ));
+    assert_eq!(worker.wait().code(), Some(130));
+    assert_eq!(queue.described()["done"], 1);
+}
+
+#[test]
+fn a_group_that_was_only_reset_gets_safe_configs() {
+    let queue = Queue::start(&[]);
+    queue.append(1);
+    queue.run("queue reset workers -t jobs --to-earliest --execute");
+    queue.run("queue work jobs -g workers --until-empty -- sh -c exit 65");
+    assert_eq!(queue.described()["dead_letters"], 1);
+}
+
+#[test]
+fn a_worker_names_what_keeps_jobs_from_it_or_from_their_end() {
+    let queue = Queue::start(&[DEAD_LETTERS]);
+    queue.append(3);
+    queue.run("topic delete-records jobs --before end --execute");
+    queue.run("topic create dlq.workers");
+    let worker = queue.spawn("queue work jobs -g workers -- true");
+    worker.wait_for_log("dlq.workers can't take dead letters");
+    worker.wait_for_log("has deleted up to 3 records");
+    queue.append(1);
+    eventually("the worker runs", || queue.described()["done"] == 1);
+    queue.broker.kill();
+    worker.wait_for_log("waiting for jobs");
 }

@@ -29,4 +29,8 @@ pub struct Response {
     pub has_dead_letter_topic: bool,
     /// The group's `share.renew.acknowledge.enable`.
     pub allows_renewals: bool,
+    /// The group's `share.delivery.count.limit`.
+    pub delivery_limit: i16,
+    /// Why the group's topic for dead letters doesn't take any.
+    pub dead_letter_obstacle: Option<String>,
 }

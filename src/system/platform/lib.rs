@@ -138,6 +138,11 @@ pub trait Platform: Sync {
     /// Makes the kernel send a signal to the command's process when the thread that spawns it ends, even by SIGKILL.
     fn signal_when_orphaned(&self, _command: &mut Command, _signal: Signal) {}
 
+    /// The known children of a process.
+    fn children_of(&self, _process: Pid) -> Vec<Pid> {
+        Vec::new()
+    }
+
     /// A new file without a name that needs no file system. Programs that this process starts don't inherit it.
     fn memory_file(&self) -> Option<File> {
         None

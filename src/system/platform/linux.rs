@@ -177,6 +177,17 @@ impl Platform for Linux {
         raw::signal_when_orphaned(command, signal);
     }
 
+    fn children_of(&self, process: Pid) -> Vec<Pid> {
+        let threads = fs::read_dir(format!("/proc/{}/task", process.as_raw_pid()));
+        let threads = threads.into_iter().flatten().flatten();
+        let lists =
+            threads.filter_map(|thread| fs::read_to_string(thread.path().join("children")).ok());
+        let ids = String::from_iter(lists);
+        let ids = ids.split_whitespace();
+        ids.filter_map(|id| Pid::from_raw(id.parse().ok()?))
+            .collect()
+    }
+
     /// Drops the cache. Writing the same bytes again would not be enough: after a failed write, ext4 assumes that the
     /// blocks were written, although it never marked them so. Later writes to these pages then read as zeros after a
     /// reboot, even if they were synced.

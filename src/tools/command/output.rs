@@ -16,7 +16,9 @@ use serde::Serialize;
 use super::error::CliError;
 pub use klamm_inspect::units::{age, size, thousands};
 pub use logging::start_logging;
-pub use streams::{Stdout, inform, print, print_document, print_text, print_with, warn};
+pub use streams::{
+    Stdout, inform, is_output_closed, print, print_document, print_text, print_with, warn,
+};
 pub use text::{Table, Text};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

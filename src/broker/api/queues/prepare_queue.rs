@@ -10,7 +10,7 @@ use klamm_engine::metadata::alter_configs::ConfigChange;
 use klamm_engine::metadata::change::Change;
 use klamm_engine::metadata::group_configs::GroupConfigChanges;
 use klamm_model::queue::{DEAD_LETTER_TOPIC_CONFIG, HOLD_CONFIG, safe_configs};
-use klamm_model::{Offset, Operation, Refusal, Resource};
+use klamm_model::{LeaderEpoch, Operation, Refusal, Resource};
 use klamm_protocol::prepare_queue::{Request, Response};
 
 pub async fn answer(context: &ApiContext, request: Request, session: &Session) -> Response {
@@ -47,17 +47,27 @@ async fn prepare(
         }
         change_one(cluster, session, Change::AlterGroupConfigs(vec![changes])).await?;
     }
-    let config = cluster.controller.latest_image().share_config(&group);
+    let image = cluster.controller.latest_image();
+    let config = image.share_config(&group);
+    let check = |topic| {
+        image
+            .check_dead_letter_topic(topic, &context.replicas.defaults())
+            .err()
+    };
+    let obstacle = config.dead_letter_topic.as_deref().and_then(check);
     Ok(Response {
         has_dead_letter_topic: config.dead_letter_topic.is_some(),
         allows_renewals: config.allows_renewals,
+        delivery_limit: config.delivery_limit.into(),
+        dead_letter_obstacle: obstacle.map(|refusal| refusal.message),
         ..Default::default()
     })
 }
 
+/// A reset gives a group its start, but only a fetch makes a leader claim the state.
 async fn has_started(context: &ApiContext, group: &Arc<str>) -> Result<bool, Refusal> {
     let partitions = context.coordinators.shares.list(group).await?;
     Ok(partitions
         .iter()
-        .any(|partition| partition.start != Offset::NONE))
+        .any(|partition| partition.leader_epoch != LeaderEpoch::NONE))
 }

@@ -17,21 +17,26 @@ use std::time::Duration;
 use futures_util::future::{join, join_all, try_join_all};
 use rustix::process::Signal;
 use tokio::signal::unix::{SignalKind, signal};
-use tokio::time::sleep;
+use tokio::sync::Mutex;
+use tokio::time::{self, sleep};
 use tokio_util::sync::CancellationToken;
 
 use crate::connection::Bootstrap;
 use crate::error::CliError;
-use crate::output::inform;
+use crate::output::{inform, warn};
 use crate::schema::{AvroJsonArg, RegistryAddress};
 use crate::suggest;
+use group::Rules;
 use klamm_client::Admin;
 use klamm_inspect::units::duration;
-use lock::Renewals;
 use slot::Slot;
 
 /// How often an idle worker looks whether it should end.
 const WAIT: Duration = Duration::from_millis(250);
+/// How often it checks that the brokers answer and the topic exists.
+const WATCH_INTERVAL: Duration = Duration::from_secs(5);
+/// Signals that come within this time count as one: `timeout` sends its signal to the worker, and again to their group.
+const SIGNAL_ECHO: Duration = Duration::from_millis(100);
 /// How long a worker that stops at once may take to give its jobs back.
 const FAREWELL_MAX: Duration = Duration::from_secs(1);
 
@@ -90,7 +95,9 @@ fn timeout(text: &str) -> Result<Duration, String> {
 /// What the slots share.
 struct Worker {
     args: Args,
-    renewals: Renewals,
+    rules: Rules,
+    /// Held during a job's last retry. A job that kills the worker must not take other jobs with it to the dead letters.
+    last_retry: Mutex<()>,
     /// How many more deliveries the slots may ask for.
     deliveries_left: Cell<u64>,
     /// Cancelled when no more jobs may begin.
@@ -108,7 +115,8 @@ pub async fn run(args: Args) -> Result<(), CliError> {
     );
     suggest::topic(&admin, admin.describe_topic(&args.topic)).await?;
     let worker = Worker {
-        renewals: group::prepare(&admin, &group, &args.topic).await?,
+        rules: group::prepare(&admin, &group, &args.topic).await?,
+        last_retry: Mutex::default(),
         deliveries_left: args.max.unwrap_or(u64::MAX).into(),
         finishing: CancellationToken::new(),
         aborting: CancellationToken::new(),
@@ -125,6 +133,7 @@ pub async fn run(args: Args) -> Result<(), CliError> {
     let outcome = tokio::select! {
         biased;
         error = worker.obey_signals() => Err(error),
+        () = watch_topic(&admin, &worker.args.topic) => unreachable!("it never ends"),
         (worked, watched) = join(work, worker.finish_when_empty(&admin, &group)) => worked.and(watched),
     };
     match worker.aborting.is_cancelled() {
@@ -136,16 +145,18 @@ pub async fn run(args: Args) -> Result<(), CliError> {
 impl Worker {
     /// Returns if the slots haven't ended soon after a second signal.
     async fn obey_signals(&self) -> CliError {
-        // Ctrl-Z gets a handler that does nothing, since the jobs would go on without their locks.
-        let handlers = [Signal::TERM, Signal::INT, Signal::TSTP]
+        // Two handlers do nothing. After Ctrl-Z, the jobs would continue without their locks. And if the worker's parent
+        // ignores SIGCHLD, their exit codes would be lost.
+        let handlers = [Signal::TERM, Signal::INT, Signal::TSTP, Signal::CHILD]
             .map(|kind| signal(SignalKind::from_raw(kind.as_raw())));
-        let [Ok(mut terminate), Ok(mut interrupt), Ok(_)] = handlers else {
+        let [Ok(mut terminate), Ok(mut interrupt), Ok(_), Ok(_)] = handlers else {
             return CliError::failed("can't handle signals");
         };
         let mut next_signal =
             async || tokio::select! { _ = terminate.recv() => {}, _ = interrupt.recv() => {} };
         next_signal().await;
         self.finishing.cancel();
+        while time::timeout(SIGNAL_ECHO, next_signal()).await.is_ok() {}
         tokio::select! {
             () = next_signal() => {}
             () = sleep(2 * WAIT) => {
@@ -175,6 +186,29 @@ impl Worker {
         };
         let outcome = self.finishing.run_until_cancelled(watch).await;
         self.finishing.cancel();
-        outcome.unwrap_or(Ok(()))
+        match outcome {
+            Some(outcome) => outcome,
+            None if self.args.max.is_some() && self.deliveries_left.get() == 0 => Ok(()),
+            // A script must not continue as if the queue were empty.
+            None => Err(CliError::Interrupted),
+        }
+    }
+}
+
+/// A member retries silently, so a worker without its brokers or its topic would look idle.
+async fn watch_topic(admin: &Admin, topic: &str) {
+    let mut was_reachable = true;
+    loop {
+        sleep(WATCH_INTERVAL).await;
+        let problem = match time::timeout(WATCH_INTERVAL, admin.describe_topic(topic)).await {
+            Ok(described) => described.err().map(|error| error.to_string()),
+            Err(_) => Some("no broker answers".into()),
+        };
+        match (was_reachable, &problem) {
+            (true, Some(problem)) => warn(&format!("waiting for {topic}: {problem}")),
+            (false, None) => inform(&format!("{topic} is available again")),
+            _ => {}
+        }
+        was_reachable = problem.is_none();
     }
 }

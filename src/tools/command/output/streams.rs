@@ -9,6 +9,7 @@ use std::fs::File;
 use std::io::{self, BufWriter, IsTerminal, Write};
 use std::os::fd::AsFd;
 
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use serde::Serialize;
 
 use super::{Text, escape};
@@ -49,6 +50,18 @@ pub fn warn(problem: &str) {
 pub fn inform(line: &str) {
     // If stderr is closed, there is nowhere to report that.
     _ = io::stderr().write_all((escape::line(line) + "\n").as_bytes());
+}
+
+/// Whether the reader of stdout or of stderr has ended, so that a child process that writes there gets SIGPIPE.
+pub fn is_output_closed() -> bool {
+    let (stdout, stderr) = (io::stdout(), io::stderr());
+    let mut outputs =
+        [stdout.as_fd(), stderr.as_fd()].map(|fd| PollFd::from_borrowed_fd(fd, PollFlags::OUT));
+    _ = poll(&mut outputs, Some(&Timespec::default()));
+    let closed = PollFlags::ERR | PollFlags::HUP;
+    outputs
+        .iter()
+        .any(|output| output.revents().intersects(closed))
 }
 
 /// Buffered stdout. Each method that writes a value ends it with a newline.

@@ -2,16 +2,25 @@
 
 use super::lock::Renewals;
 use crate::error::CliError;
-use crate::output::warn;
+use crate::output::{counted, warn};
 use klamm_client::{Admin, ClientError, ConfigScope};
 use klamm_model::queue::{DEAD_LETTER_TOPIC_CONFIG, HOLD_CONFIG, RENEWALS_CONFIG, safe_configs};
 use klamm_protocol::describe_configs::ConfigSource;
 use klamm_protocol::incremental_alter_configs::AlterConfigOp;
+use klamm_protocol::list_offsets::EARLIEST_TIMESTAMP;
 use klamm_protocol::prepare_queue::Response;
 
+/// The group's configs, as they were when the worker started.
+pub struct Rules {
+    pub renewals: Renewals,
+    /// Brokers before 0.5.0 don't tell it.
+    pub delivery_limit: Option<i16>,
+}
+
 /// Fails if a new group can't get safe configs.
-pub async fn prepare(admin: &Admin, group: &str, topic: &str) -> Result<Renewals, CliError> {
-    if admin.describe_queue(group).await?.is_none() && admin.group_members(group).await?.is_some() {
+pub async fn prepare(admin: &Admin, group: &str, topic: &str) -> Result<Rules, CliError> {
+    let queue = admin.describe_queue(group).await?;
+    if queue.is_none() && admin.group_members(group).await?.is_some() {
         return Err(CliError::failed(format!(
             "{group} isn't a share group; choose another name with --group"
         )));
@@ -29,10 +38,37 @@ pub async fn prepare(admin: &Admin, group: &str, topic: &str) -> Result<Renewals
             "records that keep failing will be skipped, unless you run `klamm config set --group {group} {DEAD_LETTER_TOPIC_CONFIG}=dlq.NAME`"
         ));
     }
-    Ok(match prepared.allows_renewals {
-        true => Renewals::Allowed,
-        false => Renewals::Forbidden,
+    if let Some(obstacle) = prepared.dead_letter_obstacle {
+        warn(&format!(
+            "records that fail will stay unfinished, since {obstacle}"
+        ));
+    }
+    let mut partitions = queue.iter().flat_map(|queue| &queue.partitions);
+    if !partitions.any(|partition| partition.topic == topic && partition.start.is_some()) {
+        warn_of_deleted_records(admin, group, topic).await;
+    }
+    Ok(Rules {
+        renewals: match prepared.allows_renewals {
+            true => Renewals::Allowed,
+            false => Renewals::Forbidden,
+        },
+        delivery_limit: Some(prepared.delivery_limit).filter(|limit| *limit > 0),
     })
+}
+
+/// A group neither holds nor counts records before it has read their topic.
+async fn warn_of_deleted_records(admin: &Admin, group: &str, topic: &str) {
+    let starts = admin.list_offsets(topic, EARLIEST_TIMESTAMP).await;
+    let deleted = starts
+        .iter()
+        .flatten()
+        .map(|(_, start)| start.0.max(0) as u64);
+    if let count @ 1.. = deleted.sum() {
+        let records = counted(count, "record");
+        warn(&format!(
+            "{topic} has deleted up to {records} before {group} began to read it"
+        ));
+    }
 }
 
 /// For brokers before 0.5.0, which have no holds.

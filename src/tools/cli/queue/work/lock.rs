@@ -92,7 +92,7 @@ impl<'a> Lock<'a> {
 
     fn expired(&self) -> Lost {
         Lost(match self.renewals {
-            Renewals::Allowed => "the broker didn't renew it in time".into(),
+            Renewals::Allowed => "it wasn't renewed in time".into(),
             Renewals::Forbidden => {
                 "it has expired, and the group has share.renew.acknowledge.enable=false".into()
             }

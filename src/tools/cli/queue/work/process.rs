@@ -1,7 +1,8 @@
 //! Runs jobs so that they, and all processes that they start, end with their lock and their worker.
 //!
 //! Jobs join the process group of a guard: a shell that reads a pipe from the worker, and kills the group when the pipe
-//! ends. That also works if the worker gets SIGKILL. And the terminal's Ctrl-C doesn't reach the group.
+//! ends. That also works if the worker gets SIGKILL. And the terminal's Ctrl-C doesn't reach the group. Programs such as
+//! `timeout` make groups of their own, which are found through their parents.
 
 use std::io::{self, Write};
 use std::os::unix::process::CommandExt;
@@ -18,13 +19,14 @@ use tokio::time::sleep;
 use klamm_platform::platform;
 
 const GROUP_POLL: Duration = Duration::from_millis(20);
-/// Each line has the id of the running job, which may have made a group of its own, or is empty. A job that uses the terminal
-/// would stay stopped for good.
+/// Each line has the id of the running job, or is empty. A job that uses the terminal would stay stopped for good.
 const GUARD_SCRIPT: &str = r#"
 trap '' HUP INT QUIT TERM
 trap 'trap "" TTOU; echo "klamm: a job is killed, since it wants the terminal" >&2; kill -s KILL 0' TTIN TTOU
 while read -r line; do [ "$line" != leave ] || exit; job=$line; done
-kill -s KILL -- ${job:+-$job $job} 0 2>/dev/null
+family() { echo "-$1 $1"; for child in $(cat /proc/$1/task/*/children); do family $child; done; }
+exec 2>/dev/null
+kill -s KILL -- ${job:+$(family $job)} 0
 "#;
 
 /// Starts one job at a time.
@@ -33,12 +35,12 @@ pub struct Launcher {
     guard: Option<Child>,
 }
 
-/// A running job. Dropping it kills its process group.
+/// A running job. Dropping it kills its process groups.
 pub struct Job<'a> {
     launcher: &'a mut Launcher,
     child: Child,
-    /// The guard's, or else the job's own.
-    group: Pid,
+    /// The guard's, and each process of the job that has been seen, since it may lead a group.
+    groups: Vec<Pid>,
     /// Ends when the process has exited, which then keeps its id until it is reaped.
     exited: JoinHandle<()>,
     /// Whether the job's other processes may go on.
@@ -67,7 +69,7 @@ impl Launcher {
             launcher: self,
             child,
             exited,
-            group: Pid::from_raw(group).unwrap_or(id),
+            groups: Vec::from_iter(Pid::from_raw(group)),
             has_succeeded: false,
         })
     }
@@ -115,24 +117,28 @@ impl Job<'_> {
         Ok(status)
     }
 
-    /// Sends SIGTERM, and waits until all processes of the group have ended.
+    /// Sends SIGTERM, and waits until all processes of its groups have ended.
     pub async fn terminate(&mut self) {
         self.signal(Signal::TERM);
         self.exited().await;
         self.launcher.tell_guard("leave");
         _ = self.launcher.guard.take().map(|mut guard| guard.wait());
         _ = self.child.wait();
-        while test_kill_process_group(self.group).is_ok() {
+        while (self.groups.iter()).any(|group| test_kill_process_group(*group).is_ok()) {
             sleep(GROUP_POLL).await;
         }
     }
 
-    fn signal(&self, signal: Signal) {
-        _ = kill_process_group(self.group, signal);
-        // A job may have made a group of its own, as `timeout` and `setsid` do.
-        let own = Pid::from_child(&self.child);
-        if own != self.group {
-            _ = kill_process_group(own, signal);
+    fn signal(&mut self, signal: Signal) {
+        let mut unvisited = vec![Pid::from_child(&self.child)];
+        while let Some(process) = unvisited.pop() {
+            if !self.groups.contains(&process) {
+                self.groups.push(process);
+            }
+            unvisited.extend(platform().children_of(process));
+        }
+        for group in &self.groups {
+            _ = kill_process_group(*group, signal);
         }
     }
 }

@@ -5,7 +5,7 @@ use std::fs::File;
 use std::io::Read;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::PermissionsExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use crate::error::CliError;
 
@@ -13,30 +13,47 @@ use crate::error::CliError;
 const SHEBANG_BYTES_MAX: usize = 256;
 
 pub fn check(name: &Path) -> Result<(), CliError> {
-    let refuse = |reason: &str| {
-        Err(CliError::failed(format!(
-            "can't run {}: {reason}",
-            name.display()
-        )))
+    let refuse = |reason| CliError::failed(format!("can't run {}: {reason}", name.display()));
+    let Some(file) = find(name).map_err(|reason| refuse(reason.into()))? else {
+        return Ok(());
     };
-    let candidates = match env::var_os("PATH") {
-        _ if name.as_os_str().as_bytes().contains(&b'/') => vec![name.to_owned()],
-        Some(all) => env::split_paths(&all).map(|it| it.join(name)).collect(),
-        None => return Ok(()),
-    };
-    let Some(file) = candidates.iter().find(|it| is_executable(it)) else {
-        return refuse(match candidates.iter().any(|it| it.is_file()) {
-            true => "it isn't executable; use chmod +x",
-            false => "there is no such executable",
-        });
-    };
-    let line = shebang(file).unwrap_or_default();
-    match line.split([' ', '\t']).find(|it| !it.is_empty()) {
-        _ if line.ends_with('\r') => refuse("it has Windows line ends (CRLF)"),
-        Some(interpreter) if !is_executable(Path::new(interpreter)) => {
-            refuse(&format!("its interpreter {interpreter:?} doesn't exist"))
+    let line = shebang(&file).unwrap_or_default();
+    let words = Vec::from_iter(line.split_whitespace());
+    let missing = match words[..] {
+        _ if line.ends_with('\r') => return Err(refuse("it has Windows line ends (CRLF)".into())),
+        [interpreter, ..] if !is_executable(Path::new(interpreter)) => interpreter,
+        [env, interpreter]
+            if env.ends_with("/env")
+                && !interpreter.starts_with('-')
+                && find(Path::new(interpreter)).is_err() =>
+        {
+            interpreter
         }
-        _ => Ok(()),
+        _ => return Ok(()),
+    };
+    Err(refuse(format!("its interpreter {missing:?} doesn't exist")))
+}
+
+/// The file that has this name. `None` without a `PATH`.
+fn find(name: &Path) -> Result<Option<PathBuf>, &'static str> {
+    let has = |byte| name.as_os_str().as_bytes().contains(&byte);
+    let candidates = match env::var_os("PATH") {
+        _ if has(b'/') => vec![name.to_owned()],
+        Some(all) => env::split_paths(&all).map(|dir| dir.join(name)).collect(),
+        None => return Ok(None),
+    };
+    match candidates.iter().find(|file| is_executable(file)) {
+        Some(file) => Ok(Some(file.clone())),
+        None if candidates.iter().any(|file| file.is_file()) => {
+            Err("it isn't executable; use chmod +x")
+        }
+        None if name.is_file() => {
+            Err("there is no such executable in PATH; write ./ before its name")
+        }
+        None if has(b' ') => {
+            Err("there is no such executable; leave out the quotes around its arguments")
+        }
+        None => Err("there is no such executable"),
     }
 }
 

@@ -10,7 +10,7 @@ use super::lock::{Lock, Lost};
 use super::process::Launcher;
 use super::{WAIT, Worker, job};
 use crate::error::CliError;
-use crate::output::{inform, warn};
+use crate::output::{inform, is_output_closed, warn};
 use klamm_client::{AcknowledgeType, Client, QueueConsumer, QueueRecord};
 use klamm_serdes::{Decoder, RegistryClient, SerdesError};
 
@@ -106,10 +106,16 @@ impl<'a> Slot<'a> {
 
     async fn process(&mut self, record: &QueueRecord, asked: Instant) -> Result<(), CliError> {
         let (worker, name) = (self.runner.worker, job::name(record));
+        let is_last = (worker.rules.delivery_limit)
+            .is_some_and(|limit| record.delivery_count >= limit.max(2));
+        let Ok(_alone) = is_last.then(|| worker.last_retry.try_lock()).transpose() else {
+            self.make_way(record).await;
+            return Ok(());
+        };
         let attempt = worker
             .aborting
             .run_until_cancelled(self.runner.attempt(record));
-        let verdict = match Lock::new(&mut self.queue, record, worker.renewals, asked)
+        let verdict = match Lock::new(&mut self.queue, record, worker.rules.renewals, asked)
             .hold_during(attempt)
             .await
         {
@@ -128,18 +134,37 @@ impl<'a> Slot<'a> {
                 (AcknowledgeType::Reject, Ok(()))
             }
             Verdict::Failed(reason) => {
+                let (count, last) = (
+                    record.delivery_count,
+                    if is_last { ", its last" } else { "" },
+                );
                 inform(&format!(
-                    "{name} failed in delivery {} ({reason})",
-                    record.delivery_count
+                    "{name} failed in delivery {count}{last} ({reason})"
                 ));
                 (AcknowledgeType::Release, Ok(()))
             }
             Verdict::Abandoned(error) => (AcknowledgeType::Return, Err(error)),
         };
+        self.acknowledge(record, kind).await;
+        outcome
+    }
+
+    /// Gives a record back, and waits for the end of another job's last retry.
+    async fn make_way(&mut self, record: &QueueRecord) {
+        let worker = self.runner.worker;
+        self.acknowledge(record, AcknowledgeType::Return).await;
+        worker.deliveries_left.update(|left| left.saturating_add(1));
+        worker
+            .finishing
+            .run_until_cancelled(worker.last_retry.lock())
+            .await;
+    }
+
+    async fn acknowledge(&mut self, record: &QueueRecord, kind: AcknowledgeType) {
         if let Err(error) = self.queue.acknowledge(slice::from_ref(record), kind).await {
+            let name = job::name(record);
             warn(&format!("{name} may be delivered again: {error}"));
         }
-        outcome
     }
 }
 
@@ -169,6 +194,9 @@ impl Runner<'_> {
             Ok(Some(status)) if status.success() => Verdict::Done,
             Ok(Some(status)) if status.code() == Some(REJECT_CODE) => {
                 Verdict::Rejected(status.to_string())
+            }
+            Ok(Some(_)) if is_output_closed() => {
+                Verdict::Abandoned(CliError::failed("nobody reads the jobs' output any more"))
             }
             Ok(Some(status)) => Verdict::Failed(status.to_string()),
             Ok(None) => Verdict::Failed("it took longer than --timeout".into()),
