@@ -379,7 +379,7 @@ fn an_output_that_nobody_reads_costs_no_attempt() {
 fn a_worker_that_is_stopped_before_the_queue_is_empty_says_so() {
     let queue = Queue::start(&[]);
     queue.append(2);
-    let job = "sh -c kill $PPID; kill -s INT $PPID; sleep 1";
+    let job = "sh -c for signal in STOP TERM INT CONT; do kill -s $signal $PPID; done; sleep 1";
     let mut worker = queue.spawn(&format!(
         "queue work jobs -g workers --until-empty -- {job}"
     ));

@@ -111,7 +111,7 @@ mod tests {
         let limits = RetentionLimits::default();
         let mut holds = Holds(BTreeMap::from([("workers".into(), Group::new(limits))]));
         let partition = PartitionId {
-            topic_id: TopicId::random(),
+            topic_id: TopicId::NONE,
             partition: 0,
         };
         holds.learn("workers", &[]);

@@ -35,7 +35,7 @@ use slot::Slot;
 const WAIT: Duration = Duration::from_millis(250);
 /// How often it checks that the brokers answer and the topic exists.
 const WATCH_INTERVAL: Duration = Duration::from_secs(5);
-/// Signals that come within this time count as one: `timeout` sends its signal to the worker, and again to their group.
+/// Two signals within this time count as one: `timeout` sends its signal to the worker, and again to their group.
 const SIGNAL_ECHO: Duration = Duration::from_millis(100);
 /// How long a worker that stops at once may take to give its jobs back.
 const FAREWELL_MAX: Duration = Duration::from_secs(1);
@@ -156,7 +156,7 @@ impl Worker {
             async || tokio::select! { _ = terminate.recv() => {}, _ = interrupt.recv() => {} };
         next_signal().await;
         self.finishing.cancel();
-        while time::timeout(SIGNAL_ECHO, next_signal()).await.is_ok() {}
+        _ = time::timeout(SIGNAL_ECHO, next_signal()).await;
         tokio::select! {
             () = next_signal() => {}
             () = sleep(2 * WAIT) => {
