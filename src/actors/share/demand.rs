@@ -11,8 +11,8 @@ use tokio::time::timeout;
 
 use super::reading::Cache;
 use klamm_engine::share::{Acquired, Filling, Holder, Permission, SharePartition, Wanted};
-use klamm_model::{Now, PartitionId, Refusal, Timestamp, Uptime, lock};
-use klamm_record::{Batch, BatchHeader, Codec, Filtered, Retention, filter};
+use klamm_model::{Now, PartitionId, Refusal, Uptime, lock};
+use klamm_record::{Batch, BatchHeader, Bookmark, Codec};
 
 /// How long a fetch that asks not to wait still waits for its partitions to load and read.
 const LOOK_TIME_MAX: Duration = Duration::from_secs(1);
@@ -215,7 +215,11 @@ impl Order {
         }
         state.results.push((
             self.partition,
-            Ok(Delivered::new(acquired, batches.into_values())),
+            Ok(Delivered::new(
+                acquired,
+                batches.into_values(),
+                &mut cache.bookmark.borrow_mut(),
+            )),
         ));
         Filling::Done
     }
@@ -260,12 +264,13 @@ impl Delivered {
     fn new<'a>(
         mut acquired: Vec<Acquired>,
         batches: impl Iterator<Item = (&'a BatchHeader, &'a Bytes, Range<usize>)>,
+        bookmark: &mut Bookmark,
     ) -> Delivered {
         acquired.sort_unstable_by_key(|it| it.offsets.start);
         let mut pieces = Vec::<(Bytes, Range<usize>)>::new();
         for (header, chunk, range) in batches {
             match (
-                cut(header, chunk.slice(range.clone()), &acquired),
+                cut(header, chunk.slice(range.clone()), &acquired, bookmark),
                 pieces.last_mut(),
             ) {
                 (Some(part), _) => pieces.push((part.clone(), 0..part.len())),
@@ -295,27 +300,22 @@ impl Delivered {
 }
 
 /// A batch with only the acquired records, if they are less than a quarter of an uncompressed one.
-fn cut(header: &BatchHeader, bytes: Bytes, acquired: &[Acquired]) -> Option<Bytes> {
-    let from = |offset| &acquired[acquired.partition_point(|it| it.offsets.end <= offset)..];
-    let inside = from(header.base_offset)
+fn cut(
+    header: &BatchHeader,
+    bytes: Bytes,
+    acquired: &[Acquired],
+    bookmark: &mut Bookmark,
+) -> Option<Bytes> {
+    let first = acquired.partition_point(|run| run.offsets.end <= header.base_offset);
+    let inside = acquired[first..].iter().map(|run| run.offsets.clone());
+    let inside = Vec::from_iter(inside.take_while(|offsets| offsets.start < header.next_offset()));
+    let count: i64 = inside
         .iter()
-        .take_while(|it| it.offsets.start < header.next_offset());
-    let count: i64 = inside.map(|it| it.offsets.end - it.offsets.start).sum();
+        .map(|offsets| offsets.end - offsets.start)
+        .sum();
     if 4 * count >= header.record_count.into() || header.attributes.codec() != Ok(Codec::None) {
         return None;
     }
-    let batch = Batch::parse(bytes).ok()?;
-    let kept = filter(
-        &batch,
-        &batch.records(0).ok()?,
-        Timestamp::NONE,
-        |record| match from(record.offset).first() {
-            Some(it) if it.offsets.contains(&record.offset) => Retention::Keep,
-            _ => Retention::Remove,
-        },
-    );
-    match kept {
-        Ok(Filtered::Some(bytes)) => Some(bytes),
-        _ => None,
-    }
+    let records = Batch::parse(bytes).ok()?.records(0).ok()?;
+    records.excerpt(&inside, bookmark).ok()
 }

@@ -1,6 +1,6 @@
 //! Reads a share-partition's log, finds the records to deliver, and keeps the latest batches in memory.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::hash::{BuildHasher, RandomState};
 use std::num::NonZeroU64;
@@ -18,7 +18,7 @@ use klamm_engine::metadata::TopicConfig;
 use klamm_engine::share::{ScanRules, Scanned};
 use klamm_model::queue::ADDRESSEE_HEADER;
 use klamm_model::{ErrorCode, Isolation, Offset, Refusal, lock};
-use klamm_record::{Batch, BatchHeader, RecordError, RecordView};
+use klamm_record::{Batch, BatchHeader, Bookmark, RecordError, RecordView};
 use klamm_remote::RECORDS_BYTES_MAX;
 
 /// The size of a read for new records, unless the node has many share-partitions.
@@ -49,6 +49,8 @@ pub(super) struct Cache {
     /// The newest first.
     chunks: VecDeque<Chunk>,
     is_used: Cell<bool>,
+    /// In the batch that was last cut for a fetch.
+    pub bookmark: RefCell<Bookmark>,
 }
 
 impl Cache {

@@ -66,7 +66,7 @@ impl<'a> Headers<'a> {
 #[derive(Clone, Debug)]
 pub struct BatchRecords {
     header: BatchHeader,
-    records: Bytes,
+    pub(super) records: Bytes,
 }
 
 impl Batch {
@@ -122,8 +122,8 @@ impl<'a> IntoIterator for &'a BatchRecords {
 #[derive(Clone, Debug)]
 pub struct RecordIter<'a> {
     header: BatchHeader,
-    rest: &'a [u8],
-    left: i32,
+    pub(super) rest: &'a [u8],
+    pub(super) left: i32,
 }
 
 impl<'a> Iterator for RecordIter<'a> {

@@ -13,6 +13,7 @@ pub mod checksum;
 mod compression;
 mod copy;
 mod delay;
+mod excerpt;
 mod filter;
 mod iter;
 mod legacy;
@@ -29,6 +30,7 @@ pub use batch::{Attributes, Batch, BatchHeader, Codec, RecordError, TimestampTyp
 pub use builder::{BatchBuilder, Header, ProducerStamp, restamp, sequence_after};
 pub use compression::{Compression, decompress};
 pub use copy::validate_copy;
+pub use excerpt::Bookmark;
 pub use filter::{EmptyBatch, Filtered, Removed, Retention, filter};
 pub use iter::{BatchRecords, Headers, RecordIter, RecordView};
 pub use refused::{RecordFault, RefusedRecord, RefusedRecords};
