@@ -111,6 +111,8 @@ public class QueueLoad extends Generator {
 
     /** Writes a record each millisecond. Each is due when it should be sent, so a stalled producer hides no latency. */
     private static String trickle(int records) {
+        // Delayed records aren't awaited.
+        written = workers.delivered();
         workers.start(QueueLoad::noteLateness);
         long startMs = System.currentTimeMillis() + 1000;
         return write(AT_ONCE, records, i -> {
@@ -157,12 +159,13 @@ public class QueueLoad extends Generator {
 
     /** When the records without a delay arrive, the leader has read all others. */
     private static String awaitRead() throws Exception {
+        long start = System.nanoTime();
         workers.start(QueueLoad::noteLateness);
         workers.awaitDelivered(1 + partitions);
         if (nowMs() >= firstDueMs) {
             throw new IllegalStateException("records were due before all were read: the delay is too short for this machine");
         }
-        return "";
+        return "read_ms=" + Math.round(msSince(start));
     }
 
     private static synchronized void noteLateness(byte[] value) {

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Share groups on Klamm and on Apache Kafka, one after the other, with Java's share consumer. It prints a table in Markdown.
 #
-#   benches/queues/run.sh [STAGE…]      which of: loads failover delays
+#   benches/queues/run.sh [STAGE…]      which of: loads failover delays backlog worker
 #
 # It needs Linux, a JDK 17 and Maven, and has the variables of compare-transactions.sh.
 set -euo pipefail
@@ -10,7 +10,7 @@ cd "$(dirname "$0")/../.."
 . benches/generator.sh
 
 comparison=compare-queues
-stages=${*:-loads failover delays}
+stages=${*:-loads failover delays backlog worker}
 systems=${KLAMM_COMPARE_SYSTEMS:-klamm kafka}
 
 batched_records=$(scaled 1000000)
@@ -19,6 +19,7 @@ single_records=$(scaled 200000)
 drain_ms=$(scaled 25000)
 latency_records=$(scaled 30000)
 kills=$(scaled 3)
+jobs=$(scaled 10000)
 delayed_records=$(scaled 1000000)
 # Long enough to write and read them all.
 delay_ms=$((10000 + delayed_records / 50))
@@ -88,12 +89,43 @@ delays() {
     rows 'delayed records, from due to delivered' late
 }
 
+backlog() {
+    local label='behind a million delayed records in one partition'
+    load join 1 1 delayed
+    load fill-delayed "$delayed_records" 3600000
+    load await-read
+    row "$label: reading past all of them, ms" "$(value read_ms <<<"$measured")"
+    load trickle "$latency_records"
+    load lateness
+    rows "$label: from producer to consumer" late
+}
+
+# job_rate LABEL COMMAND…: the command runs all jobs. The first run is the warm-up.
+job_rate() {
+    local start
+    seq "$jobs" >"$work/jobs"
+    for _ in 1 2; do
+        start=$(now_ms)
+        "${@:2}" <"$work/jobs"
+    done
+    row "$1: jobs/s" $((1000 * jobs / ($(now_ms) - start)))
+}
+
+worker() (
+    KLAMM_BOOTSTRAP=$(sed -n 's/.* listens on \([^ ]*\) for Klamm.*/\1/p' "$home/1/log")
+    export KLAMM_BOOTSTRAP
+    "$klamm" topic create jobs --partitions 1 >/dev/null
+    seq $((2 * jobs)) | "$klamm" produce jobs 2>/dev/null
+    job_rate 'klamm queue work -P 8 -- true' "$klamm" queue work jobs -P 8 -n "$jobs" -- true
+    job_rate 'xargs -P 8 -n 1 true' xargs -P 8 -n 1 true
+)
+
 # Each stage has new nodes.
 run_system() {
     local stage flush=synced
     [ "$system" != klamm-os ] || flush=os
     for stage in $stages; do
-        [[ $stage != delays || $system = klamm* ]] || continue
+        [[ $stage = @(loads|failover) || $system = klamm* ]] || continue
         nodes=1
         [ "$stage" != failover ] || nodes=3
         start_brokers
@@ -107,8 +139,8 @@ run_system() {
 }
 
 for stage in $stages; do
-    if [[ ! $stage =~ ^(loads|failover|delays)$ ]]; then
-        say "there is no stage $stage, only loads, failover and delays"
+    if [[ ! $stage =~ ^(loads|failover|delays|backlog|worker)$ ]]; then
+        say "there is no stage $stage, only loads, failover, delays, backlog and worker"
         exit 2
     fi
 done
@@ -127,6 +159,8 @@ $(machine_line)
 - **Kills:** $kills a round, while one consumer takes one record at a time.
 - **Delays:** $delayed_records records of 100 B in ten partitions, due in their order at 10,000 a second, without the first third.
   Memory is how much the broker's anonymous resident set grows while it reads them, including its cache of batches.
+- **Backlog:** as many records in one partition, due in an hour. One consumer then gets the load of the latency's row.
+- **Worker:** $jobs jobs in one partition, after as many to warm up.
 - **Figures:** medians of the values of all rounds ($rounds), with the range in brackets; scale $scale, $((($(now_ms) - begin) / 1000)) s. CPU is that of
   the broker, in seconds per million records.
 $(cat "$work/machine")

@@ -317,5 +317,7 @@ fn cut(
         return None;
     }
     let records = Batch::parse(bytes).ok()?.records(0).ok()?;
-    records.excerpt(&inside, bookmark).ok()
+    let excerpt = records.excerpt(&inside, bookmark).ok()?;
+    // Compaction may have removed all of them.
+    (excerpt.len() > BatchHeader::LEN).then_some(excerpt)
 }

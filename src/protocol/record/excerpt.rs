@@ -28,10 +28,10 @@ impl BatchRecords {
     ) -> Result<Bytes, RecordError> {
         let mut header = *self.header();
         let batch = (header.base_offset, header.crc);
-        let is_ahead = wanted
+        let is_passed = wanted
             .first()
             .is_some_and(|first| first.start < bookmark.end);
-        if bookmark.batch != batch || is_ahead {
+        if bookmark.batch != batch || is_passed {
             *bookmark = Bookmark {
                 batch,
                 ..Bookmark::default()
