@@ -354,8 +354,9 @@ fn last_retries_run_one_at_a_time() {
         "cd {}; mkdir busy && sleep 0.3 && rmdir busy",
         dir.path().display()
     );
+    let job = format!("sh -c [ $KLAMM_DELIVERY_COUNT = 2 ] || exit; {alone}");
     queue.run(&format!(
-        "queue work jobs -g workers -P 3 --until-empty -- sh -c [ $KLAMM_DELIVERY_COUNT = 2 ] || exit; {alone}"
+        "queue work jobs -g workers -P 3 --until-empty -- {job}"
     ));
     assert_eq!(queue.described()["done"], 3);
 }

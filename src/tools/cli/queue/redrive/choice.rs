@@ -10,6 +10,9 @@ use klamm_inspect::dead_letters::{DeadLetters, origin};
 use klamm_inspect::records::{Decoding, Filter};
 use klamm_record::RecordView;
 
+const COMPACTED: &str = "its topic is compacted, so it would replace any newer value of its key; --overwrite allows that";
+const MAYBE_COMPACTED: &str = "it takes DescribeConfigs on its topic to see that the topic isn't compacted; or use --overwrite";
+
 pub struct Chooser {
     /// Anybody who may write dead letters can name a topic in them, so only the group's own partitions are believed.
     sources: BTreeSet<(String, i32)>,
@@ -125,9 +128,7 @@ async fn danger_of_compaction(
         .await
     {
         Err(error) if error.code().is_some_and(|code| code.is_denial()) => {
-            return Ok(Some(
-                "it takes DescribeConfigs on its topic to see that the topic isn't compacted; or use --overwrite",
-            ));
+            return Ok(Some(MAYBE_COMPACTED));
         }
         Err(error) if error.is_unknown_topic() => return Ok(None),
         configs => configs?,
@@ -138,7 +139,7 @@ async fn danger_of_compaction(
     let compacts = policy
         .and_then(|config| config.value)
         .is_some_and(|policy| policy.contains("compact"));
-    Ok(compacts.then_some("its topic is compacted, so it would replace any newer value of its key; --overwrite allows that"))
+    Ok(compacts.then_some(COMPACTED))
 }
 
 /// The topic and the partition that the letter names.
