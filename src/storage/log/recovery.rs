@@ -34,7 +34,7 @@ use super::segment::{
     ActiveSegment, LOG_SUFFIX, OffsetPosition, SealedSegment, bases_of, remove_if_there,
     segment_path, sync_dir,
 };
-use super::start_file::recorded_start;
+use super::start_file::{START_SUFFIX, recorded_start};
 use super::sync::Unsynced;
 use super::{Log, LogConfig, LogError, Shutdown, bounded};
 use crate::checkpoint::{
@@ -259,10 +259,7 @@ impl Recovery {
         let Some(first) = segments.first().copied() else {
             return self.create_first_segment();
         };
-        if self.checkpoint.is_some() && first > self.start {
-            let missing = self.start;
-            return Err(self.corrupt(missing, 0, missing, "the segment is missing".into()));
-        }
+        self.check_first_segment(first)?;
         // Everything below the first segment was deleted, perhaps before it was synced.
         self.recovery_point = self.recovery_point.max(first);
         let (mut base, mut later) = (first, segments[1..].to_vec());
@@ -315,6 +312,20 @@ impl Recovery {
             scanned = self.begin_at_start(&mut sealed, scanned)?;
         }
         self.finish(sealed, scanned)
+    }
+
+    /// Fails unless the offsets below the first segment are known to have been deleted.
+    fn check_first_segment(&self, first: Offset) -> Result<(), LogError> {
+        let reason = match &self.checkpoint {
+            Some(_) if first > self.start => "the segment is missing".into(),
+            None if first > self.start.max(self.expected.start) => format!(
+                "the segment is missing, and so is the checkpoint. If the records below offset {first} \
+                 were deleted, or to accept their loss, create the empty file {}",
+                segment_path(&self.dir, first, START_SUFFIX).display()
+            ),
+            _ => return Ok(()),
+        };
+        Err(self.corrupt(self.start, 0, self.start, reason))
     }
 
     /// Creates the first segment, of a new log or of one whose records were all deleted.

@@ -56,7 +56,7 @@ impl Listing {
             (Some(it), Known::Offsets(known)) => (it.start_offset.max(known.start), known.end),
             (Some(it), Known::Epoch(_)) => (it.start_offset.max(recorded), it.recovery_point),
             (None, Known::Offsets(known)) => (known.start, known.end),
-            (None, Known::Epoch(_)) => (first.max(recorded), first),
+            (None, Known::Epoch(_)) => (recorded, first),
         };
         let epochs = checkpoint.as_ref().map(|it| it.epochs.clone());
         let epochs = LeaderEpochs::new(epochs.unwrap_or_default());

@@ -3,6 +3,7 @@
 use std::ops::{ControlFlow, Range};
 
 use super::*;
+use crate::checkpoint::CHECKPOINT_FILE;
 use crate::fs::{Damage, Random};
 
 const NEWEST: LeaderEpoch = LeaderEpoch(9);
@@ -161,6 +162,47 @@ fn damage_above_the_recovery_point_is_repaired_instead_of_cut() {
         );
         assert!(reopen(&fs).unwrap() == all, "{case}");
     }
+}
+
+#[test]
+fn a_lost_first_segment_is_noticed_and_repaired_without_the_checkpoint() {
+    for start in [0, 1, 100] {
+        let [(fs, all), (source, _)] = [0, 1].map(|seed| {
+            let (fs, mut log) = replica(seed, (0..90).map(|n| n / 20));
+            log.set_high_watermark(log.end_offset());
+            let deletion = log.delete_records_before(Offset(start)).unwrap();
+            deletion.run().unwrap();
+            let all = read_all_from(&log, log.start_offset()).unwrap();
+            log.close().unwrap();
+            (fs, all)
+        });
+        for name in [CHECKPOINT_FILE, &segments(&fs)[0]] {
+            fs.remove(&Path::new(DIR).join(name)).unwrap();
+        }
+        let alone = open(&fs.restart(), config()).map(drop);
+        assert!(matches!(alone, Err(LogError::Corrupt { .. })), "{start}");
+        assert!(reopen(&fs).is_err(), "{start}");
+        assert!(repair(&fs, &[source]).unwrap(), "{start}");
+        assert!(reopen(&fs).unwrap() == all, "{start}");
+    }
+}
+
+#[test]
+fn a_log_without_any_record_of_its_start_opens_with_the_file_that_the_error_names() {
+    let (fs, mut log) = replica(0, [0; 90]);
+    log.set_high_watermark(log.end_offset());
+    let first = log.sealed[1].base;
+    log.delete_records_before(first).unwrap().run().unwrap();
+    let all = read_all_from(&log, first).unwrap();
+    log.close().unwrap();
+    let start_file = format!("{:020}.start", first.0);
+    for name in [CHECKPOINT_FILE, &start_file] {
+        fs.remove(&Path::new(DIR).join(name)).unwrap();
+    }
+    let error = reopen(&fs).unwrap_err().to_string();
+    assert!(error.contains(&start_file), "{error}");
+    fs.create(&Path::new(DIR).join(start_file)).unwrap();
+    assert!(reopen(&fs).unwrap() == all);
 }
 
 #[test]
