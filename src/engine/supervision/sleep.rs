@@ -123,7 +123,7 @@ impl Sleeper {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Activity {
     Idle,
-    /// It was used lately, but not since the previous tick.
+    /// It wasn't used since the previous tick, but lately, or its partition waits for a leader.
     Quiet,
     InUse,
 }
@@ -216,12 +216,15 @@ impl Supervision {
                 schedule.maintained.remove(id);
                 replica.last_used = Some(now);
                 Activity::InUse
-            } else if now - *replica.last_used.get_or_insert(now) >= idle_ms
-                || schedule.maintained.contains_key(id)
-            {
-                Activity::Idle
             } else {
-                Activity::Quiet
+                let is_idle = now - *replica.last_used.get_or_insert(now) >= idle_ms
+                    || schedule.maintained.contains_key(id);
+                // An election needs several replicas' reports at once, and none comes while a log opens or closes.
+                let has_leader = replica.assignment.partition.leader != BrokerId::NONE;
+                match is_idle && has_leader {
+                    true => Activity::Idle,
+                    false => Activity::Quiet,
+                }
             };
             running.push((activity, replica.last_used, *id));
         }
