@@ -143,6 +143,8 @@ fn from_postgres(server: &Server, database: &PostgreSql) -> Vec<Topic> {
     let topics = converters.map(|converter| {
         let mut settings = json!({
             "value.converter": converter, "time.precision.mode": "connect",
+            // Otherwise the change of the key's type would delete the row and copy it again.
+            "klamm.exact": "false",
             "transforms": "row",
             "transforms.row.type": "io.debezium.transforms.ExtractNewRecordState",
         });
