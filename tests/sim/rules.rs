@@ -95,7 +95,7 @@ impl Broken {
         (Broken::LostLogBeginsEmpty, 37),
         (Broken::AnyLogContinues, 30),
         (Broken::DeletionsGoEarly, 120),
-        (Broken::AnyLogIsSame, 4),
+        (Broken::AnyLogIsSame, 8),
         (Broken::WakesWhileProposing, 84),
         (Broken::OwnWordCounts, 17),
         (Broken::ReportOfAnyLife, 430),
