@@ -3,7 +3,7 @@
 #   docker build --tag klamm .
 
 # Both stages have the same release of Debian, since the binaries link to its C library.
-FROM rust:1.95-bookworm AS build
+FROM rust:1.100-bookworm AS build
 WORKDIR /src
 COPY . .
 RUN cargo build --locked --release --bin klamm \

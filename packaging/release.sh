@@ -36,8 +36,6 @@ check_requirements() {
     [ -d "$(rustc --print target-libdir --target "$triple")" ] || fail "run this first: rustup target add $triple"
     ! $only_wheel || return 0
     ! reason=$(lacks dpkg-deb readelf) || fail "$reason"
-    needed=$(sed -n 's/^rust-version = "\(.*\)"/\1/p' src/sql/Cargo.toml)
-    printf '%s\n' "$needed" "$(rustc --version | cut -d ' ' -f 2)" | sort -CV || fail "klamm-sql needs Rust $needed or newer"
     if [ -n "$emulator" ] && ! { command -v "qemu-$1" >/dev/null && [ -d "/usr/$1-linux-gnu/lib" ]; }; then
         fail "running $1 programs needs Debian's qemu-user, and libc6-arm64-cross or libc6-amd64-cross"
     fi

@@ -307,8 +307,8 @@ fn a_false_record_count_allocates_nothing() {
     assert!(peak < SMALL_MAX, "{peak} bytes");
     let (peak, records) = peak_of(|| {
         let records = Batch::parse(batch).unwrap().records(1 << 20).unwrap();
-        let read = records.iter().filter(Result::is_ok).count();
-        read
+
+        records.iter().filter(Result::is_ok).count()
     });
     assert_eq!(records, 1);
     assert!(peak < SMALL_MAX, "{peak} bytes");

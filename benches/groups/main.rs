@@ -30,10 +30,10 @@ const WAIT_MAX: Duration = Duration::from_secs(120);
 #[tokio::main(flavor = "multi_thread", worker_threads = 2)]
 async fn main() {
     let args: Vec<String> = std::env::args().skip(1).collect();
-    if let [role, bootstrap, ..] = &args[..] {
-        if role == members::ROLE {
-            return members::run_alone(bootstrap).await;
-        }
+    if let [role, bootstrap, ..] = &args[..]
+        && role == members::ROLE
+    {
+        return members::run_alone(bootstrap).await;
     }
     let names = [
         "leave",

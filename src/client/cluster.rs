@@ -471,10 +471,10 @@ impl Client {
     /// A connection to the controller. If the known one can't be reached, to its successor.
     async fn controller(&self) -> Option<Arc<Connection>> {
         let known = lock(&self.inner.cache).controller;
-        if let Some(id) = known {
-            if let Ok(connection) = self.broker(id, Purpose::Control).await {
-                return Some(connection);
-            }
+        if let Some(id) = known
+            && let Ok(connection) = self.broker(id, Purpose::Control).await
+        {
+            return Some(connection);
         }
         self.refresh_cluster().await.ok()?;
         let successor = lock(&self.inner.cache).controller;

@@ -8,15 +8,14 @@ pub fn murmur2(bytes: &[u8]) -> u32 {
     const R: u32 = 24;
 
     let mut hash = SEED ^ bytes.len() as u32;
-    let mut words = bytes.chunks_exact(4);
-    for word in &mut words {
-        let mut k = u32::from_le_bytes([word[0], word[1], word[2], word[3]]);
+    let (words, rest) = bytes.as_chunks();
+    for word in words {
+        let mut k = u32::from_le_bytes(*word);
         k = k.wrapping_mul(M);
         k ^= k >> R;
         k = k.wrapping_mul(M);
         hash = hash.wrapping_mul(M) ^ k;
     }
-    let rest = words.remainder();
     if !rest.is_empty() {
         for (i, byte) in rest.iter().enumerate() {
             hash ^= (*byte as u32) << (8 * i);

@@ -68,11 +68,11 @@ impl Replay {
     pub async fn poll(&mut self, timeout: Duration) -> Result<Batches, ClientError> {
         let start = self.position();
         let batches = self.consumer.poll(timeout).await?;
-        if let Until::CaughtUp(end) = self.until {
-            if (batches.records_len() as i64) < self.position().0 - start.0 {
-                let current = self.consumer.end_offset(&self.topic, self.partition);
-                self.until = Until::CaughtUp(end.max(current.unwrap_or(end)));
-            }
+        if let Until::CaughtUp(end) = self.until
+            && (batches.records_len() as i64) < self.position().0 - start.0
+        {
+            let current = self.consumer.end_offset(&self.topic, self.partition);
+            self.until = Until::CaughtUp(end.max(current.unwrap_or(end)));
         }
         Ok(batches)
     }

@@ -40,7 +40,7 @@ pub enum SubjectNameStrategy {
 
 impl SchemaRules {
     /// The rules that are set.
-    pub fn iter(&self) -> impl Iterator<Item = SchemaRule> {
+    pub fn iter(&self) -> impl Iterator<Item = SchemaRule> + use<> {
         self.key.into_iter().chain(self.value)
     }
 

@@ -17,6 +17,5 @@ pub fn host_port(host: &str, port: impl Display) -> String {
 
 /// As many whole characters from the beginning as fit in `bytes_max`.
 pub fn truncated(text: &str, bytes_max: usize) -> &str {
-    let end = (0..=bytes_max.min(text.len())).rfind(|it| text.is_char_boundary(*it));
-    &text[..end.unwrap_or(0)]
+    &text[..text.floor_char_boundary(bytes_max)]
 }

@@ -21,10 +21,10 @@ impl RemotePartition<'_> {
             }
             let offsets = common(&offsets, &object.offsets);
             for chunk in self.index(object).await?.chunks_in(offsets.clone()) {
-                if chunk.max_timestamp >= time {
-                    if let Some(found) = self.scan(time, common(&offsets, &chunk.offsets)).await? {
-                        return Ok(Some(found.0));
-                    }
+                if chunk.max_timestamp >= time
+                    && let Some(found) = self.scan(time, common(&offsets, &chunk.offsets)).await?
+                {
+                    return Ok(Some(found.0));
                 }
             }
         }

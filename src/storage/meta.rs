@@ -353,7 +353,7 @@ impl MetaTree {
     pub fn scan_prefix(
         &self,
         prefix: &[u8],
-    ) -> impl DoubleEndedIterator<Item = Result<(Vec<u8>, Vec<u8>), MetaError>> + '_ {
+    ) -> impl DoubleEndedIterator<Item = Result<(Vec<u8>, Vec<u8>), MetaError>> + use<'_> {
         self.tree.scan_prefix(prefix).map(|entry| {
             self.shared.check()?;
             let (key, value) = entry.map_err(|error| self.shared.fail(error))?;

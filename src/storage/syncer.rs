@@ -257,7 +257,7 @@ impl Shared {
             // `park` may return although nobody has woken the thread.
             queue.idle.retain(|thread| thread.id() != this.id());
             if matches!(self.whole, SyncFileSystem::FromJobs(n) if queue.jobs.len() >= n.max(2)) {
-                let jobs = queue.jobs.drain(..).collect();
+                let jobs = std::mem::take(&mut queue.jobs);
                 drop(queue);
                 self.write_back(jobs);
                 continue;

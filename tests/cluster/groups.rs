@@ -79,7 +79,7 @@ impl Work {
 }
 
 /// A member that does each record, and commits it before it does the next.
-fn member(cluster: &Cluster, done: Arc<Mutex<Done>>) -> impl FnMut() + Send {
+fn member(cluster: &Cluster, done: Arc<Mutex<Done>>) -> impl FnMut() + Send + use<> {
     let settings = [
         ("group.id", GROUP),
         ("enable.auto.commit", "false"),
@@ -105,7 +105,7 @@ fn member(cluster: &Cluster, done: Arc<Mutex<Done>>) -> impl FnMut() + Send {
 }
 
 /// The same with Klamm's client, which does all that a poll brings before it commits.
-fn klamm_member(cluster: &Cluster, done: Arc<Mutex<Done>>) -> impl FnMut() + Send {
+fn klamm_member(cluster: &Cluster, done: Arc<Mutex<Done>>) -> impl FnMut() + Send + use<> {
     let runtime = tokio::runtime::Builder::new_current_thread();
     let runtime = { runtime }.enable_all().build().unwrap();
     let config = klamm::client::ClientConfig {
@@ -152,7 +152,7 @@ fn writer(
     cluster: &Cluster,
     written: Arc<Mutex<u64>>,
     done: Arc<Mutex<Done>>,
-) -> impl FnMut() + Send {
+) -> impl FnMut() + Send + use<> {
     let producer: BaseProducer = client(cluster, &[("enable.idempotence", "true")]);
     let mut next = 0u64;
     move || {
@@ -192,7 +192,7 @@ fn committed(consumer: &BaseConsumer) -> Option<Vec<i64>> {
 }
 
 /// Looks again and again whether a committed offset has gone back.
-fn watch(cluster: &Cluster) -> impl FnMut() + Send {
+fn watch(cluster: &Cluster) -> impl FnMut() + Send + use<> {
     let consumer: BaseConsumer = client(cluster, &[("group.id", GROUP)]);
     let mut last = vec![0; PARTITIONS as usize];
     move || {

@@ -9,23 +9,15 @@ pub const OVERRIDE: &str = "KLAMM_BINARY";
 
 /// The binary that was built with the test.
 ///
-/// Cargo names it at run time since 1.94. Older versions, and tests that are run by hand, find it where cargo puts
-/// it: one directory above the test.
+/// Cargo names it at run time. A test that is run by hand finds it in a directory above its own.
 pub fn built() -> PathBuf {
     if let Some(path) = env::var_os("CARGO_BIN_EXE_klamm") {
         return path.into();
     }
     let test = env::current_exe().expect("a process knows its program");
-    let profile = test.parent().and_then(|deps| deps.parent());
-    let binary = profile
-        .expect("a test is in target/PROFILE/deps")
-        .join("klamm");
-    assert!(
-        binary.exists(),
-        "{} is missing: build it, or set {OVERRIDE}",
-        binary.display()
-    );
-    binary
+    (test.ancestors().map(|directory| directory.join("klamm")))
+        .find(|binary| binary.is_file())
+        .unwrap_or_else(|| panic!("klamm is missing: build it, or set {OVERRIDE}"))
 }
 
 /// The binary to test.

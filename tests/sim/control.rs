@@ -65,14 +65,14 @@ impl World {
             return Ok(());
         };
         let mut answered = Vec::new();
-        if self.broken == Broken::LeavesBeforeCommitted {
-            if let Work::Leader(leader) = &mut node.work {
-                let membership = Membership {
-                    in_sync: proposal.isr.clone(),
-                    ..leader.membership().clone()
-                };
-                answered.extend(leader.assign(membership, now));
-            }
+        if self.broken == Broken::LeavesBeforeCommitted
+            && let Work::Leader(leader) = &mut node.work
+        {
+            let membership = Membership {
+                in_sync: proposal.isr.clone(),
+                ..leader.membership().clone()
+            };
+            answered.extend(leader.assign(membership, now));
         }
         let node = &self.nodes[n];
         let again = node

@@ -35,9 +35,8 @@ struct Cloud {
 
 impl Cloud {
     fn start() -> Cloud {
-        // Without it, MinIO accepts every region.
-        std::env::set_var("MINIO_SITE_REGION", REGION.1);
-        let (minio, listener) = (Minio::start(), TcpListener::bind("127.0.0.1:0").unwrap());
+        let minio = Minio::start_in(Some(REGION.1));
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let [(_, endpoint), ..] = minio.config();
         let credentials_endpoint = format!("http://{}", listener.local_addr().unwrap());
         thread::spawn(move || {

@@ -19,7 +19,6 @@ use server::{AZURITE, RCLONE, SEAWEEDFS, Server};
 use throttle::Throttle;
 
 const KEY_ID: &str = "klamm";
-/// The tests in [`crate::s3`] make each MinIO of this process demand this region.
 const REGION: &str = "eu-central-1";
 /// How many of the objects that fill a page are written at the same time.
 const WRITERS: usize = 8;
@@ -178,7 +177,7 @@ fn back_up_and_restore(store: &Store) {
 #[test]
 #[ignore = "installs MinIO"]
 fn minio_holds_a_tier_and_a_backup() {
-    let minio = Minio::start();
+    let minio = Minio::start_in(Some(REGION));
     let [(_, endpoint), ..] = minio.config();
     run_scenario(&Store::new(S3, endpoint));
 }

@@ -527,7 +527,7 @@ impl LogKeeper {
     }
 
     /// Gives a checkpoint the chance to be written together with others. Its job has to be run afterwards.
-    pub fn offer_checkpoint(&self, job: Option<CheckpointJob>) -> impl Future<Output = ()> {
+    pub fn offer_checkpoint(&self, job: Option<CheckpointJob>) -> impl Future<Output = ()> + use<> {
         let (waiting, ended) = oneshot::channel::<()>();
         if let Some(job) = job {
             self.workers

@@ -136,11 +136,11 @@ impl PlannedRead {
         if let Some(eviction) = self.plan.drop_behind() {
             spawn_blocking(eviction);
         }
-        if delivery == Delivery::FromMemoryOrFile {
-            if let Some(batches) = self.verify().await {
-                self.counted.inspect(|gauges| gauges.sent(batches.bytes));
-                return Ok(Batches::InFile(batches));
-            }
+        if delivery == Delivery::FromMemoryOrFile
+            && let Some(batches) = self.verify().await
+        {
+            self.counted.inspect(|gauges| gauges.sent(batches.bytes));
+            return Ok(Batches::InFile(batches));
         }
         self.carry_out(bytes_max, first)
             .await

@@ -275,10 +275,10 @@ struct Handshakes(VecDeque<AbortHandle>);
 impl Handshakes {
     fn add(&mut self, handshake: AbortHandle) {
         self.0.retain(|handshake| !handshake.is_finished());
-        if self.0.len() >= HANDSHAKES_MAX {
-            if let Some(oldest) = self.0.pop_front() {
-                oldest.abort();
-            }
+        if self.0.len() >= HANDSHAKES_MAX
+            && let Some(oldest) = self.0.pop_front()
+        {
+            oldest.abort();
         }
         self.0.push_back(handshake);
     }

@@ -319,12 +319,12 @@ impl Link {
         self.up(&session, is_tls);
         let timing = hub.settings.timing;
         guard.ended = Some(drive(established.connection, &session, &hub.handlers, timing).await);
-        if let Some(Ended::Goodbye(refusal)) = &guard.ended {
-            if refusal.code == DUPLICATE {
-                hub.conflicts
-                    .duplicate
-                    .send_replace(Some(refusal.message.clone()));
-            }
+        if let Some(Ended::Goodbye(refusal)) = &guard.ended
+            && refusal.code == DUPLICATE
+        {
+            hub.conflicts
+                .duplicate
+                .send_replace(Some(refusal.message.clone()));
         }
         drop(guard);
         match since.elapsed() >= HELD_MIN {

@@ -142,7 +142,7 @@ impl Shares {
         key: Key,
         holder: Holder,
         acknowledgements: Acknowledgements,
-    ) -> impl Future<Output = Result<(), Refusal>> {
+    ) -> impl Future<Output = Result<(), Refusal>> + use<> {
         let (to, answer) = oneshot::channel();
         let message = Acknowledge {
             holder,

@@ -182,10 +182,10 @@ impl Archiver {
 
     fn carry_out(&mut self, work: Work, view: &View) -> Running {
         let (tiers, own_marker) = (self.tiers.clone(), self.own_marker.clone());
-        if let Work::Transfer(partition) = work {
-            if let Some(transfer) = self.transfer(partition, view) {
-                return transfer;
-            }
+        if let Work::Transfer(partition) = work
+            && let Some(transfer) = self.transfer(partition, view)
+        {
+            return transfer;
         }
         Box::pin(async move {
             match work {

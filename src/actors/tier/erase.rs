@@ -37,10 +37,9 @@ impl Job<'_> {
         manifest.move_start(self.remote.log_start(self.local().start));
         let first = manifest.objects.first().cloned();
         if let Some(first) = first.filter(|first| !first.is_gap() && manifest.start > Offset::ZERO)
+            && let Some(trimmed) = self.trim(&committed, &first, manifest.start).await?
         {
-            if let Some(trimmed) = self.trim(&committed, &first, manifest.start).await? {
-                manifest.replace(manifest.start..first.offsets.end, vec![trimmed]);
-            }
+            manifest.replace(manifest.start..first.offsets.end, vec![trimmed]);
         }
         match manifest == *committed.manifest {
             true => Ok(()),

@@ -281,7 +281,7 @@ impl Tiers {
         &self,
         image: &'a MetadataImage,
         topic: &'a LocalTopic,
-    ) -> impl Iterator<Item = &'a PartitionHandle> {
+    ) -> impl Iterator<Item = &'a PartitionHandle> + use<'a> {
         let node = self.node.controller.node;
         topic.partitions.values().filter(move |it| {
             image.partition(it.id()).is_some_and(|it| it.leader == node) && it.role().is_some()

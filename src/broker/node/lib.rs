@@ -68,14 +68,14 @@ pub fn check(config: &Config) -> Result<(), NodeError> {
     certificate::check(config)?;
     broker_settings::broker_defaults(config).map_err(NodeError::Defaults)?;
     if let Some(archive) = Archive::open(&config.remote).map_err(NodeError::Remote)? {
-        if let Ok(Some(BucketUrl::Directory(path))) = config.remote.bucket_url() {
-            if matches!(path.try_exists(), Ok(false)) {
-                log::warn!(
-                    "remote.url: {} doesn't exist; a new cluster would create it",
-                    path.display()
-                );
-                return Ok(());
-            }
+        if let Ok(Some(BucketUrl::Directory(path))) = config.remote.bucket_url()
+            && matches!(path.try_exists(), Ok(false))
+        {
+            log::warn!(
+                "remote.url: {} doesn't exist; a new cluster would create it",
+                path.display()
+            );
+            return Ok(());
         }
         process::runtime()
             .block_on(archive.check())

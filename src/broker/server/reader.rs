@@ -134,7 +134,7 @@ pub fn arrivals(
     in_flight: Arc<Semaphore>,
     reservation: Rc<Reservation>,
     session: &Session,
-) -> impl Stream<Item = Arrival> {
+) -> impl Stream<Item = Arrival> + use<> {
     let reader = Reader {
         socket,
         limits,

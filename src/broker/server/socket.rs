@@ -181,10 +181,10 @@ impl SocketWriter {
         if let SocketWriter::Tls(_, tls) = self {
             tls.limit_unsent(bytes);
         }
-        if let SocketWriter::Plain(tcp) | SocketWriter::Tls(tcp, _) = self {
-            if let Err(error) = platform().limit_unsent(tcp.as_ref().as_fd(), bytes as u32) {
-                log::debug!("can't limit a socket's send buffer: {error}");
-            }
+        if let SocketWriter::Plain(tcp) | SocketWriter::Tls(tcp, _) = self
+            && let Err(error) = platform().limit_unsent(tcp.as_ref().as_fd(), bytes as u32)
+        {
+            log::debug!("can't limit a socket's send buffer: {error}");
         }
     }
 

@@ -131,7 +131,7 @@ impl Browsers {
             Ok(identity) if is_post_to(START_SESSION) => {
                 let is_fresh = credentials.is_some() && !identity.principal.is_anonymous();
                 return self
-                    .start_session(Some(identity).filter(|_| is_fresh), cookie)
+                    .start_session(is_fresh.then_some(identity), cookie)
                     .into_response();
             }
             Ok(identity) => {

@@ -144,10 +144,10 @@ impl Dispatcher {
         let router = self.routes.router_for(request.method(), path).clone();
         let route = |request: Request| async move {
             let caller = request.extensions().get::<Caller>();
-            if caller.is_none_or(|it| it.principal.is_anonymous()) {
-                if let Err(error) = self.origins.check_anonymous(remote, &request) {
-                    return error.into_response();
-                }
+            if caller.is_none_or(|it| it.principal.is_anonymous())
+                && let Err(error) = self.origins.check_anonymous(remote, &request)
+            {
+                return error.into_response();
             }
             call(router, request).await
         };

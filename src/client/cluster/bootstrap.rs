@@ -45,13 +45,13 @@ fn has_port(address: &str) -> bool {
 
 /// A listener of another protocol closes the first connection without an explanation, and so does a broker that refuses clients.
 pub(super) fn with_hint(mut error: ClientError) -> ClientError {
-    if let ClientError::ConnectionLost { reason, .. } = &mut error {
-        if !reason.contains("certificate") {
-            *reason += &format!(
-                "; this client needs the native listener (port {DEFAULT_PORT} by default). If that is the right port, \
+    if let ClientError::ConnectionLost { reason, .. } = &mut error
+        && !reason.contains("certificate")
+    {
+        *reason += &format!(
+            "; this client needs the native listener (port {DEFAULT_PORT} by default). If that is the right port, \
                  the broker may be slow or out of connections"
-            );
-        }
+        );
     }
     error
 }

@@ -45,7 +45,7 @@ impl TransactionStamp {
     pub fn try_use(&self) -> bool {
         let used = |state| (state & RETIRED == 0).then_some(USED);
         (self.state)
-            .fetch_update(Ordering::SeqCst, Ordering::SeqCst, used)
+            .try_update(Ordering::SeqCst, Ordering::SeqCst, used)
             .is_ok()
     }
 

@@ -179,7 +179,7 @@ impl Offsets {
 
     /// The topic ids of the offsets that may be in effect once all writes in flight are committed and all transactions
     /// have ended.
-    pub fn topic_ids(&self, place: &Place) -> impl Iterator<Item = TopicId> + '_ {
+    pub fn topic_ids(&self, place: &Place) -> impl Iterator<Item = TopicId> + use<'_> {
         let plain = self.in_flight.get(place);
         let stored = self.committed.get(place).into_iter();
         let stored = stored.chain(self.pending.offsets(place));

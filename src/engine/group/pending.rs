@@ -43,13 +43,13 @@ impl PendingOffsets {
     }
 
     /// The producers with an offset for the partition.
-    pub fn producers(&self, place: &Place) -> impl Iterator<Item = i64> + '_ {
+    pub fn producers(&self, place: &Place) -> impl Iterator<Item = i64> + use<'_> {
         let pending = self.by_place.get(place).into_iter().flatten();
         pending.map(|pending| pending.producer_id)
     }
 
     /// The offsets that may still take effect for the partition.
-    pub fn offsets(&self, place: &Place) -> impl Iterator<Item = &CommittedOffset> {
+    pub fn offsets(&self, place: &Place) -> impl Iterator<Item = &CommittedOffset> + use<'_> {
         let pending = self.by_place.get(place).into_iter().flatten();
         pending.filter_map(|pending| pending.offset.as_ref())
     }

@@ -195,10 +195,10 @@ impl<T> Group<T> {
             return;
         };
         context.metadata_bytes -= member.metadata_bytes();
-        if let Some(instance) = &member.instance {
-            if self.instances.get(instance) == Some(id) {
-                self.instances.remove(instance);
-            }
+        if let Some(instance) = &member.instance
+            && self.instances.get(instance) == Some(id)
+        {
+            self.instances.remove(instance);
         }
         if let Some(to) = member.joining {
             context.refuse_join(to, why, id.clone());

@@ -131,7 +131,7 @@ impl BrokerDefaults {
         &self,
         name: &'static str,
         default: &str,
-    ) -> impl Iterator<Item = ConfigSynonym> + '_ {
+    ) -> impl Iterator<Item = ConfigSynonym> + use<'_> {
         let set = self.values.iter().filter(move |it| it.name == name);
         set.cloned().chain([ConfigSynonym {
             name,

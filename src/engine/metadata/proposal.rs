@@ -52,10 +52,11 @@ impl MetadataImage {
     /// Replays a committed proposal, unless it has already been replayed.
     pub fn replay_proposal(&mut self, proposal: &Proposal) -> Replayed {
         let id = proposal.id;
-        if let Some(last) = self.last_proposals.get(&id.proposer) {
-            if last.session == id.session && id.sequence <= last.sequence {
-                return Replayed::Duplicate;
-            }
+        if let Some(last) = self.last_proposals.get(&id.proposer)
+            && last.session == id.session
+            && id.sequence <= last.sequence
+        {
+            return Replayed::Duplicate;
         }
         std::sync::Arc::make_mut(&mut self.last_proposals).insert(id.proposer, id);
         for command in &proposal.commands {

@@ -111,11 +111,11 @@ pub fn register_broker(
     broker: &BrokerRegistration,
     defaults: &BrokerDefaults,
 ) -> Result<Vec<MetadataCommand>, Refusal> {
-    if let (Some(theirs), Some(ours)) = (&broker.cluster_id, image.cluster_id()) {
-        if theirs != ours {
-            let message = format!("Expected cluster ID {ours}, but got cluster ID {theirs}.");
-            return Err(Refusal::new(ErrorCode::InconsistentClusterId, message));
-        }
+    if let (Some(theirs), Some(ours)) = (&broker.cluster_id, image.cluster_id())
+        && theirs != ours
+    {
+        let message = format!("Expected cluster ID {ours}, but got cluster ID {theirs}.");
+        return Err(Refusal::new(ErrorCode::InconsistentClusterId, message));
     }
     if broker.id.0 < 0 {
         let message = format!("A broker id must be 0 or above, but is {}.", broker.id);

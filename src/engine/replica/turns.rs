@@ -210,12 +210,12 @@ mod tests {
                 return;
             };
             partitions[number].acked(end);
-            if pace == Pace::CatchUp {
-                if let Some(next) = self.turns.give_back() {
-                    self.waiting.retain(|waiting| *waiting != next);
-                    self.granted.push(next);
-                    self.push(next, &mut partitions[next]);
-                }
+            if pace == Pace::CatchUp
+                && let Some(next) = self.turns.give_back()
+            {
+                self.waiting.retain(|waiting| *waiting != next);
+                self.granted.push(next);
+                self.push(next, &mut partitions[next]);
             }
             self.push(number, &mut partitions[number]);
         }

@@ -197,7 +197,7 @@ impl GroupState {
     }
 }
 
-fn partitions_of(&(topic_id, count): &(TopicId, i32)) -> impl Iterator<Item = PartitionId> {
+fn partitions_of(&(topic_id, count): &(TopicId, i32)) -> impl Iterator<Item = PartitionId> + use<> {
     (0..count).map(move |partition| PartitionId {
         topic_id,
         partition,

@@ -48,7 +48,7 @@ impl<'a> Headers<'a> {
     }
 
     /// The headers in order. A name that isn't UTF-8 is replaced by U+FFFD; [`Self::raw`] returns its bytes.
-    pub fn iter(&self) -> impl Iterator<Item = Header<'a>> {
+    pub fn iter(&self) -> impl Iterator<Item = Header<'a>> + use<'a> {
         self.raw().map(|(name, value)| Header {
             key: std::str::from_utf8(name).unwrap_or("\u{FFFD}"),
             value,
@@ -56,7 +56,7 @@ impl<'a> Headers<'a> {
     }
 
     /// The names and values as the producer sent them. Brokers don't check names, so they may be any bytes.
-    pub fn raw(&self) -> impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)> {
+    pub fn raw(&self) -> impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)> + use<'a> {
         let mut rest = self.bytes;
         (0..self.count).map_while(move |_| read_header(&mut rest).ok())
     }

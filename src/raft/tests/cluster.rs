@@ -407,10 +407,10 @@ impl Cluster {
         let written = async {
             loop {
                 let leader = self.leader().await;
-                if let Some(raft) = self.net.node(leader) {
-                    if let Ok(image) = raft.propose(commands.clone()).await {
-                        return image;
-                    }
+                if let Some(raft) = self.net.node(leader)
+                    && let Ok(image) = raft.propose(commands.clone()).await
+                {
+                    return image;
                 }
                 tokio::task::yield_now().await;
             }

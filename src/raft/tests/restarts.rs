@@ -121,7 +121,7 @@ const CHILD_DIR: &str = "KLAMM_TEST_RAFT_CHILD_DIR";
 async fn run_proposer() {
     let dir = std::env::var(CHILD_DIR).unwrap();
     let raft = start(Path::new(&dir)).await;
-    for number in 0.. {
+    for number in 0..=u128::MAX {
         raft.propose(vec![create(number)]).await.unwrap();
         println!("acknowledged {number}");
     }

@@ -287,7 +287,7 @@ impl<'a> SubjectValue<'a> {
 
     pub fn of_subject(subject: &'a str) -> SubjectValue<'a> {
         SubjectValue {
-            subject: Some(subject.into()).filter(|_| !subject.is_empty()),
+            subject: (!subject.is_empty()).then(|| subject.into()),
             ..SubjectValue::default()
         }
     }
@@ -305,7 +305,7 @@ pub(crate) struct ConfigValue<'a> {
 impl<'a> ConfigValue<'a> {
     pub fn new(subject: &'a str, config: &'a Config) -> ConfigValue<'a> {
         ConfigValue {
-            subject: Some(subject.into()).filter(|_| !subject.is_empty()),
+            subject: (!subject.is_empty()).then(|| subject.into()),
             config: Cow::Borrowed(config),
         }
     }

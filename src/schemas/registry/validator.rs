@@ -195,7 +195,7 @@ impl Registry {
     }
 
     /// A GUID can have several ids after an import.
-    fn ids(&self, context: &str, id: SchemaIdentifier) -> impl Iterator<Item = u32> {
+    fn ids(&self, context: &str, id: SchemaIdentifier) -> impl Iterator<Item = u32> + use<> {
         let ids = match id {
             SchemaIdentifier::Id(id) => vec![id],
             SchemaIdentifier::Guid(guid) => {

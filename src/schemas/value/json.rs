@@ -129,7 +129,6 @@ impl<'a> Lexer<'a> {
     #[inline]
     fn skip(&mut self, byte: u8) -> bool {
         let is_next = self.current() == byte;
-        // Rust 1.95 miscompiles `+= usize::from(is_next)` (rust-lang/rust#158206).
         if is_next {
             self.position += 1;
         }
@@ -338,11 +337,11 @@ impl<'a> Lexer<'a> {
                 self.position += end + 1;
                 return Ok(());
             }
-        } else if let length @ 1..=NUMBER_LENGTH_MAX = digits_length(rest) {
-            if matches!(rest.get(length), Some(b',' | b'}')) {
-                self.position += length;
-                return Ok(());
-            }
+        } else if let length @ 1..=NUMBER_LENGTH_MAX = digits_length(rest)
+            && matches!(rest.get(length), Some(b',' | b'}'))
+        {
+            self.position += length;
+            return Ok(());
         }
         self.skip_value().map(drop)
     }

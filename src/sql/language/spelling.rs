@@ -53,10 +53,11 @@ impl VisitorMut for Spelling {
     type Break = ();
 
     fn pre_visit_ident(&mut self, name: &mut Ident) -> ControlFlow<()> {
-        if name.quote_style.is_none() && !self.0.contains(&name.value) {
-            if let Some(known) = resolve(&name.value, self.0.iter().map(String::as_str)) {
-                name.value = known.into();
-            }
+        if name.quote_style.is_none()
+            && !self.0.contains(&name.value)
+            && let Some(known) = resolve(&name.value, self.0.iter().map(String::as_str))
+        {
+            name.value = known.into();
         }
         self.0.insert(name.value.clone());
         ControlFlow::Continue(())

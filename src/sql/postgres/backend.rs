@@ -93,12 +93,11 @@ impl Backend {
                 emit: Emit::Once, ..
             },
         ) = command
+            && let Translated::OfTopics(select) = self.bind(query, &nulls)?
         {
-            if let Translated::OfTopics(select) = self.bind(query, &nulls)? {
-                return Ok(Some(
-                    Query::new(&self.session, &select).await?.columns().await?,
-                ));
-            }
+            return Ok(Some(
+                Query::new(&self.session, &select).await?.columns().await?,
+            ));
         }
         Ok(self.rows(command, &nulls).await?.map(|it| it.columns))
     }

@@ -276,20 +276,19 @@ impl Connection {
             heading,
             parameters,
         } = &*portal.statement;
-        if portal.cursor.is_none() {
-            if let Some(rows) = self
+        if portal.cursor.is_none()
+            && let Some(rows) = self
                 .interrupts
                 .guard(self.backend.rows(command, &portal.values))
                 .await?
-            {
-                let current = Heading::new(&rows.columns, parameters);
-                ensure!(
-                    *heading.get_or_init(|| current.clone()) == current,
-                    Code::ColumnsChanged
-                        .with("the result has other columns than when the statement was prepared")
-                );
-                portal.cursor = Some(Cursor::new(rows, current, portal.formats.clone())?);
-            }
+        {
+            let current = Heading::new(&rows.columns, parameters);
+            ensure!(
+                *heading.get_or_init(|| current.clone()) == current,
+                Code::ColumnsChanged
+                    .with("the result has other columns than when the statement was prepared")
+            );
+            portal.cursor = Some(Cursor::new(rows, current, portal.formats.clone())?);
         }
         Ok(portal.cursor.as_mut())
     }

@@ -97,7 +97,7 @@ impl Runner {
             dead_letters: self.query.options.dead_letters.as_deref(),
             failed_rows: self.failed_rows.clone(),
             kept_partitions: self.query.kept_partitions.unwrap_or(0),
-            drift: Some(self.drift.clone()).filter(|_| !self.query.dialect.is_first()),
+            drift: (!self.query.dialect.is_first()).then(|| self.drift.clone()),
         };
         let mut plan = self.query.plan().await?;
         let topology = plan.topology(&self.catalog.cluster.schemas, &destination);

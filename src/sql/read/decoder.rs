@@ -104,10 +104,10 @@ impl Decoder {
                 .and_then(|json| copied(row, |row| self.read_json(&json, row)))
                 .map_err(FormatError::malformed);
         }
-        if let Some(layout) = &self.source.layout {
-            if let Some(decoder) = self.for_other_layout(layout, record)? {
-                return decoder.read_fields(record, row);
-            }
+        if let Some(layout) = &self.source.layout
+            && let Some(decoder) = self.for_other_layout(layout, record)?
+        {
+            return decoder.read_fields(record, row);
         }
         let read = match unframe(RecordPart::Value, record) {
             Some(framed) => {

@@ -189,10 +189,10 @@ impl<'a> Reader<'a> {
         is_inferred: bool,
         connect: Option<&Schema>,
     ) -> Converted<Value<'a>> {
-        if let Some(schema) = connect {
-            if let Some(value) = self.encoded(kind, schema)? {
-                return Ok(value);
-            }
+        if let Some(schema) = connect
+            && let Some(value) = self.encoded(kind, schema)?
+        {
+            return Ok(value);
         }
         let misfit = |found: &str| match is_inferred {
             true => Fault::new(format!(

@@ -103,10 +103,10 @@ impl Follower {
                     .iter()
                     .any(|it| position(topic, it.partition) < Some(Offset(it.offsets.end)))
             });
-            if self.backlog.is_empty() {
-                if let Some(batch) = self.take_changes()? {
-                    return Ok(Some(batch));
-                }
+            if self.backlog.is_empty()
+                && let Some(batch) = self.take_changes()?
+            {
+                return Ok(Some(batch));
             }
         }
         Ok(None)

@@ -92,20 +92,19 @@ impl Cluster {
     ) -> Result<Source> {
         let name = topic.name.to_string();
         loop {
-            if let Some(cache) = cache {
-                if let Some(Current {
+            if let Some(cache) = cache
+                && let Some(Current {
                     table,
                     source,
                     slices,
                 }) = cache.refresh(self, topic, sample_size).await?
-                {
-                    inputs
-                        .snapshots
-                        .entry(name.clone())
-                        .or_insert(slices.into());
-                    inputs.cached.insert(name, table);
-                    return Ok(source);
-                }
+            {
+                inputs
+                    .snapshots
+                    .entry(name.clone())
+                    .or_insert(slices.into());
+                inputs.cached.insert(name, table);
+                return Ok(source);
             }
             if !inputs.snapshots.contains_key(&name) {
                 inputs

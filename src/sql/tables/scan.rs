@@ -68,10 +68,10 @@ impl PartitionStream for Scan {
 impl Scan {
     async fn read(&self, context: &TaskContext, out: &Batches) -> Result<()> {
         let (cluster, source) = (&self.scans.cluster, &self.decoder.source);
-        if let Some((table, conditions)) = &self.cached {
-            if let Some(records) = table.find(conditions, &cluster.schemas).await {
-                return self.read_cached(&records, out).await;
-            }
+        if let Some((table, conditions)) = &self.cached
+            && let Some(records) = table.find(conditions, &cluster.schemas).await
+        {
+            return self.read_cached(&records, out).await;
         }
         let reader = Reader::with_fetches_of(FETCH_BYTES, &cluster.client, &source.topic);
         match source.is_latest {

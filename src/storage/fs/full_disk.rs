@@ -30,7 +30,7 @@ pub fn free() {
 /// Takes space for up to `bytes`. Returns how much there was.
 pub(super) fn take(bytes: u64) -> u64 {
     let mut taken = bytes;
-    let _ = ROOM.fetch_update(SeqCst, SeqCst, |room| {
+    let _ = ROOM.try_update(SeqCst, SeqCst, |room| {
         taken = bytes.min(room);
         (room != NO_LIMIT).then(|| room - taken)
     });

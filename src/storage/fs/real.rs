@@ -150,7 +150,7 @@ fn wrap_file(file: fs::File) -> io::Result<Arc<dyn File>> {
 /// A lock by `flock`, which the kernel releases when the file is closed.
 #[derive(Debug)]
 struct RealLock {
-    _file: fd_lock::RwLock<fs::File>,
+    _file: fs::File,
 }
 
 impl Lock for RealLock {}
@@ -361,15 +361,12 @@ impl FileSystem for RealFs {
     fn lock(&self, path: &Path) -> io::Result<Option<Box<dyn Lock>>> {
         let mut options = fs::OpenOptions::new();
         options.read(true).write(true).create(true).truncate(false);
-        let mut lock = fd_lock::RwLock::new(options.open(path)?);
-        match lock.try_write() {
-            // The guard can't be stored beside the lock that it borrows, and dropping it would
-            // unlock. Without it, the lock is released when the file is closed.
-            Ok(guard) => std::mem::forget(guard),
-            Err(e) if e.kind() == io::ErrorKind::WouldBlock => return Ok(None),
-            Err(e) => return Err(e),
+        let file = options.open(path)?;
+        match file.try_lock() {
+            Ok(()) => Ok(Some(Box::new(RealLock { _file: file }))),
+            Err(fs::TryLockError::WouldBlock) => Ok(None),
+            Err(fs::TryLockError::Error(error)) => Err(error),
         }
-        Ok(Some(Box::new(RealLock { _file: lock })))
     }
 }
 

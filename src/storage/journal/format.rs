@@ -138,7 +138,7 @@ impl FileId {
         }
         let entries = input.get(..length as usize)?;
         // The longer a torn commit, the more likely it is that some bit explains it by chance.
-        let lacks_sector = entries.chunks_exact(256).any(|it| it == [0; 256]);
+        let lacks_sector = entries.as_chunks().0.contains(&[0; 256]);
         let last = entries.iter().rposition(|byte| *byte != 0)?;
         Some(!lacks_sector && is_one_bit(difference(length)?, 0..length.into(), last as u64))
     }

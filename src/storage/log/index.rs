@@ -252,13 +252,13 @@ impl<E: Entry> IndexWriter<E> {
         }
         self.tail.push(entry);
         self.last = Some(entry);
-        if self.tail.len().is_multiple_of(TAIL_ENTRIES_MAX) {
-            if let Err(e) = self.flush() {
-                log::warn!(
-                    "can't write {}, which will be rebuilt if necessary: {e}",
-                    self.path.display()
-                );
-            }
+        if self.tail.len().is_multiple_of(TAIL_ENTRIES_MAX)
+            && let Err(e) = self.flush()
+        {
+            log::warn!(
+                "can't write {}, which will be rebuilt if necessary: {e}",
+                self.path.display()
+            );
         }
     }
 

@@ -59,7 +59,7 @@ impl Log {
     pub fn plan_quarantine(
         &mut self,
         offset: Offset,
-    ) -> Result<impl FnOnce() -> Result<Option<PathBuf>, LogError> + Send, LogError> {
+    ) -> Result<impl FnOnce() -> Result<Option<PathBuf>, LogError> + Send + use<>, LogError> {
         self.stop_direct_writes()?;
         let pieces = self.pieces_from(offset.max(self.start_offset))?;
         let (fs, dir, marker) = (self.fs.clone(), self.dir.clone(), self.marker.clone());
@@ -73,7 +73,7 @@ impl Log {
 
     /// A job that brings into the page cache what a truncation to `offset` will read: the headers of its whole segment. It
     /// leaves errors to the truncation.
-    pub fn plan_warm_up(&self, offset: Offset) -> impl FnOnce() + Send {
+    pub fn plan_warm_up(&self, offset: Offset) -> impl FnOnce() + Send + use<> {
         let (base, _, size) = self.segment_with(offset.max(self.start_offset));
         let file = self.segment_file(base);
         move || {

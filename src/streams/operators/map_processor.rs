@@ -87,7 +87,7 @@ impl<P: MapProcessor> MapScope<'_, '_, P> {
         &mut self,
         from: &[u8],
         to: &[u8],
-    ) -> Result<impl Iterator<Item = Result<(Vec<u8>, T)>> + '_> {
+    ) -> Result<impl Iterator<Item = Result<(Vec<u8>, T)>> + use<'_, T, P>> {
         self.scan(from, to, Direction::Ascending)
     }
 
@@ -96,7 +96,7 @@ impl<P: MapProcessor> MapScope<'_, '_, P> {
         &mut self,
         from: &[u8],
         to: &[u8],
-    ) -> Result<impl Iterator<Item = Result<(Vec<u8>, T)>> + '_> {
+    ) -> Result<impl Iterator<Item = Result<(Vec<u8>, T)>> + use<'_, T, P>> {
         self.scan(from, to, Direction::Descending)
     }
 
@@ -105,7 +105,7 @@ impl<P: MapProcessor> MapScope<'_, '_, P> {
         from: &[u8],
         to: &[u8],
         direction: Direction,
-    ) -> Result<impl Iterator<Item = Result<(Vec<u8>, T)>> + '_> {
+    ) -> Result<impl Iterator<Item = Result<(Vec<u8>, T)>> + use<'_, T, P>> {
         let (from, to, key_length) = (self.entry(from)?, self.entry(to)?, self.key_bytes.len());
         let entries = self.context.store(self.operator.store).cache.scan(
             &Key::of(self.key_bytes),

@@ -241,7 +241,7 @@ impl DiskStore {
 }
 
 /// The index of each key's last change, in the order of the keys.
-fn latest_in_order<V>(changes: &[(&[u8], V)]) -> impl Iterator<Item = usize> {
+fn latest_in_order<V>(changes: &[(&[u8], V)]) -> impl Iterator<Item = usize> + use<V> {
     // Most comparisons are decided by these bytes, without following a pointer.
     let prefix = |key: &[u8]| {
         u128::from_be_bytes(std::array::from_fn(|at| key.get(at).copied().unwrap_or(0)))

@@ -148,7 +148,7 @@ impl Cache {
         &'a mut self,
         from: &Key,
         to: &Key,
-    ) -> impl Iterator<Item = Result<(Key, Bytes)>> + 'a {
+    ) -> impl Iterator<Item = Result<(Key, Bytes)>> + use<'a> {
         self.sort();
         let saved = self.saved.as_ref().map(|it| it.range(from, to.max(from)));
         self.merged(from, to, Direction::Ascending, saved)
@@ -161,7 +161,7 @@ impl Cache {
         from: &Key,
         to: &Key,
         direction: Direction,
-    ) -> Result<impl Iterator<Item = Result<(Key, Bytes)>> + 'a> {
+    ) -> Result<impl Iterator<Item = Result<(Key, Bytes)>> + use<'a>> {
         self.sort();
         let saved = self.saved.as_deref().filter(|it| !it.ends_before(from));
         if let Some(saved) = saved {
@@ -177,13 +177,13 @@ impl Cache {
         Ok(self.merged(from, to, direction, saved))
     }
 
-    fn merged<'a>(
+    fn merged<'a, T: DoubleEndedIterator<Item = Result<(Key, Bytes)>> + 'a>(
         &'a self,
         from: &Key,
         to: &Key,
         direction: Direction,
-        saved: Option<impl DoubleEndedIterator<Item = Result<(Key, Bytes)>> + 'a>,
-    ) -> impl Iterator<Item = Result<(Key, Bytes)>> + 'a {
+        saved: Option<T>,
+    ) -> impl Iterator<Item = Result<(Key, Bytes)>> + use<'a, T> {
         let (to, entries) = (to.max(from), &self.entries);
         let mut changed = direction.apply(self.sorted.range(from..to)).peekable();
         let mut saved = saved.map(|it| direction.apply(it));

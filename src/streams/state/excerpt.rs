@@ -70,7 +70,7 @@ impl Excerpt {
         saved: &'a dyn Saved,
         from: &Key,
         to: &Key,
-    ) -> impl DoubleEndedIterator<Item = Result<(Key, Bytes)>> + 'a {
+    ) -> impl DoubleEndedIterator<Item = Result<(Key, Bytes)>> + use<'a> {
         let gap = self
             .gap
             .as_ref()

@@ -106,7 +106,7 @@ fn s3(source: CredentialSource, bucket: &str, config: &Remote) -> Result<AmazonS
         builder = builder
             .with_config(S3Key::StsEndpoint, &url)
             .with_metadata_endpoint(&url);
-        connector.container_endpoint = Some(url).filter(|_| source == CredentialSource::Container);
+        connector.container_endpoint = (source == CredentialSource::Container).then_some(url);
     }
     let builder = builder.with_http_connector(connector);
     Ok(match source {

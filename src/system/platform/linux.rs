@@ -338,7 +338,7 @@ fn is_sendable(file: &File) -> bool {
 
 /// The memory limits of a process's control group and of its ancestors, in versions 1 and 2. `groups` is its
 /// `/proc/<pid>/cgroup`. A container may see its own group as the root.
-fn memory_limits(groups: &str, root: &Path) -> impl Iterator<Item = u64> {
+fn memory_limits(groups: &str, root: &Path) -> impl Iterator<Item = u64> + use<> {
     let mut files = Vec::new();
     for (controller, file) in [("memory", "memory.limit_in_bytes"), ("", "memory.max")] {
         let group = groups.lines().find_map(|line| {

@@ -85,7 +85,7 @@ impl Chunk {
 }
 
 /// The whole batches, of any format. Kafka cuts the last one off at the size that was asked for.
-pub fn entries(records: &Bytes) -> impl Iterator<Item = Bytes> {
+pub fn entries(records: &Bytes) -> impl Iterator<Item = Bytes> + use<> {
     let mut rest = records.clone();
     std::iter::from_fn(move || {
         let length = rest.get(..BatchHeader::LENGTH_END)?.last_chunk()?;

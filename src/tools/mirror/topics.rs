@@ -232,10 +232,10 @@ impl Survey {
     /// Marks the topics as failed that can't be adopted, without changing the target.
     pub async fn check_unmarked(&mut self, target: &Cluster) {
         let each = self.topics.iter_mut().map(|(name, standing)| async move {
-            if let Standing::Unmarked(_) = standing {
-                if let Err(error) = require_empty(target, name).await {
-                    *standing = Standing::Failed(error.to_string());
-                }
+            if let Standing::Unmarked(_) = standing
+                && let Err(error) = require_empty(target, name).await
+            {
+                *standing = Standing::Failed(error.to_string());
             }
         });
         concurrently(each).await;

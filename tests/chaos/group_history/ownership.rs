@@ -83,11 +83,12 @@ pub fn check(mut ownerships: Vec<Ownership>) -> Result<(), Conflict> {
 fn check_moments(ownerships: &[Ownership]) -> Result<(), Conflict> {
     let mut earliest: Option<&Ownership> = None;
     for former in ownerships.iter().rev() {
-        if let (Some(later), Some(given_up)) = (earliest, former.given_up) {
-            if later.owner != former.owner && later.since < given_up {
-                let members = [former.owner.clone(), later.owner.clone()];
-                return Err(Conflict::TakenTooSoon { members });
-            }
+        if let (Some(later), Some(given_up)) = (earliest, former.given_up)
+            && later.owner != former.owner
+            && later.since < given_up
+        {
+            let members = [former.owner.clone(), later.owner.clone()];
+            return Err(Conflict::TakenTooSoon { members });
         }
         if earliest.is_none_or(|earliest| former.since < earliest.since) {
             earliest = Some(former);

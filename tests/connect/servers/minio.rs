@@ -19,16 +19,23 @@ const START_TIMEOUT: Duration = Duration::from_secs(60);
 pub struct Minio {
     directory: TempDir,
     port: u16,
+    region: Option<&'static str>,
     process: Option<Child>,
 }
 
 impl Minio {
     /// Starts a new server, and waits until it serves requests.
     pub fn start() -> Minio {
+        Minio::start_in(None)
+    }
+
+    /// Likewise, and with a region the server refuses requests that are signed for another.
+    pub fn start_in(region: Option<&'static str>) -> Minio {
         assert!(script().arg("install").status().unwrap().success());
         let mut server = Minio {
             directory: tempfile::tempdir().unwrap(),
             port: 0,
+            region,
             process: None,
         };
         server.launch(|| {
@@ -82,7 +89,8 @@ impl Minio {
                 command
                     .arg("run")
                     .arg(self.directory.path())
-                    .arg(self.port.to_string());
+                    .arg(self.port.to_string())
+                    .envs(self.region.map(|region| ("MINIO_SITE_REGION", region)));
                 command.stdout(output.try_clone().unwrap()).stderr(output);
                 self.process = Some(command.spawn().unwrap());
             }

@@ -71,10 +71,10 @@ impl Producer {
     }
 
     pub fn handle(&mut self, env: &mut Env, event: ProducerEvent) {
-        if let ProducerEvent::Answer(call, Ok(_)) = &event {
-            if let Some((attempt, producer, outcome)) = self.ends.remove(call) {
-                env.history.told(attempt, producer, outcome);
-            }
+        if let ProducerEvent::Answer(call, Ok(_)) = &event
+            && let Some((attempt, producer, outcome)) = self.ends.remove(call)
+        {
+            env.history.told(attempt, producer, outcome);
         }
         let (call, answer) = match event {
             _ if !self.is_running => return,

@@ -28,10 +28,10 @@ pub async fn answer(cluster: &Cluster, request: Request, session: &Session) -> R
     let is_unused =
         !security.authenticator.accepts_tokens() && security.access().token_key().is_none();
     let is_own_token = other.is_none() && request.roles.is_empty();
-    if !is_own_token || is_unused {
-        if let Err(refusal) = session.require(Operation::Alter, Resource::CLUSTER) {
-            return with_error!(refusal, Response);
-        }
+    if (!is_own_token || is_unused)
+        && let Err(refusal) = session.require(Operation::Alter, Resource::CLUSTER)
+    {
+        return with_error!(refusal, Response);
     }
     let created = create(cluster, &request, other, session).await;
     let event = || {

@@ -91,7 +91,7 @@ impl LagHistory {
     }
 
     /// The topics that its samples are about.
-    pub(super) fn topics(&self, group: &str) -> impl Iterator<Item = &str> {
+    pub(super) fn topics(&self, group: &str) -> impl Iterator<Item = &str> + use<'_> {
         let partitions = self
             .tracked
             .get(group)

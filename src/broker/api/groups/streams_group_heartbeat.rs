@@ -51,10 +51,9 @@ async fn heartbeat(
         .statuses
         .iter_mut()
         .find(|it| it.code == StatusCode::MissingInternalTopics)
+        && let Err(reason) = create(context, session, &answer.missing_topics).await
     {
-        if let Err(reason) = create(context, session, &answer.missing_topics).await {
-            status.detail = format!("{}; {reason}", status.detail);
-        }
+        status.detail = format!("{}; {reason}", status.detail);
     }
     if session.predates(CLIENT_TAGS_VERSION) {
         answer

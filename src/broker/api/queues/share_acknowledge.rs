@@ -148,7 +148,7 @@ pub(super) fn send(
     member: &Member,
     holder: &Holder,
     checked: Checked,
-) -> impl Future<Output = Vec<(PartitionId, Result<(), Refusal>)>> {
+) -> impl Future<Output = Vec<(PartitionId, Result<(), Refusal>)>> + use<> {
     let sent = checked.into_iter().map(|(id, checked)| {
         let send = |it| {
             coordinators

@@ -55,7 +55,7 @@ impl ConnectionFetchSession {
     pub fn begin(&self, request: SessionRequest) -> Result<FetchPlan, ErrorCode> {
         let more = request.added_partitions_max();
         let free = &self.all.free_partitions;
-        let taken = free.fetch_update(Relaxed, Relaxed, |free| free.checked_sub(more));
+        let taken = free.try_update(Relaxed, Relaxed, |free| free.checked_sub(more));
         let more = taken.map_or(0, |_| more);
         let partitions_max = self.acquired.get() + more;
         let mut session = self.state.borrow_mut();

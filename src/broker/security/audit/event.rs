@@ -98,9 +98,7 @@ pub(super) fn cut(text: &str, bytes_max: usize) -> String {
         return text.to_owned();
     }
     let half = bytes_max.saturating_sub(CUT.len()) / 2;
-    let tail = (text.len() - half..)
-        .find(|at| text.is_char_boundary(*at))
-        .unwrap_or(text.len());
+    let tail = text.ceil_char_boundary(text.len() - half);
     format!("{}{CUT}{}", truncated(text, half), &text[tail..])
 }
 

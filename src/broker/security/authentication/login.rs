@@ -355,7 +355,7 @@ impl Login {
     }
 
     /// The mechanisms that the listener accepts with or without TLS.
-    fn accepted(&self, is_tls: bool) -> impl Iterator<Item = Mechanism> {
+    fn accepted(&self, is_tls: bool) -> impl Iterator<Item = Mechanism> + use<> {
         let (allowed, encoding) = (self.listener.authentication, self.listener.encoding);
         let may_send_password = is_tls || self.listener.plain_without_tls;
         let others = [Mechanism::OAuthBearer, Mechanism::Node];

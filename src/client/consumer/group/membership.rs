@@ -142,11 +142,11 @@ impl Membership {
             Phase::FetchingOffsets(OffsetFetch::RetryAt(at)) if at <= now => self.fetch_offsets(),
             _ => {}
         }
-        if self.next_heartbeat().is_some_and(|at| at <= now) {
-            if let Some(identity) = self.identity() {
-                self.heartbeat_in_flight = true;
-                self.effects.push(Effect::Heartbeat(identity));
-            }
+        if self.next_heartbeat().is_some_and(|at| at <= now)
+            && let Some(identity) = self.identity()
+        {
+            self.heartbeat_in_flight = true;
+            self.effects.push(Effect::Heartbeat(identity));
         }
         self.report_overdue(now);
         std::mem::take(&mut self.effects)

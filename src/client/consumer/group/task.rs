@@ -228,11 +228,11 @@ impl Member {
     }
 
     fn start_due_work(&mut self, now: Instant) {
-        if let Commits::Automatic(interval) = self.requests.committer.config.commits {
-            if self.commit_at.is_some_and(|at| at <= now) {
-                self.commit_at = Some(now + interval);
-                self.auto_commit(interval);
-            }
+        if let Commits::Automatic(interval) = self.requests.committer.config.commits
+            && self.commit_at.is_some_and(|at| at <= now)
+        {
+            self.commit_at = Some(now + interval);
+            self.auto_commit(interval);
         }
         if let Some(watch) = self.watch.as_mut().filter(|watch| watch.at <= now) {
             let client = self.requests.committer.shared.client.clone();

@@ -165,14 +165,13 @@ fn rfc3164<'a>(text: &'a str, zone: &TimeZone, now: Timestamp) -> Message<'a> {
         return message;
     };
     message.timestamp = Some((timestamp, &header[..header.len() - rest.len() - 1]));
-    if let (None, Some((hostname, after))) = (tag(rest), rest.split_once(' ')) {
-        if !hostname.is_empty()
-            && hostname
-                .chars()
-                .all(|it| it.is_alphanumeric() || "-_.:".contains(it))
-        {
-            (message.hostname, rest) = (Some(hostname), after);
-        }
+    if let (None, Some((hostname, after))) = (tag(rest), rest.split_once(' '))
+        && !hostname.is_empty()
+        && hostname
+            .chars()
+            .all(|it| it.is_alphanumeric() || "-_.:".contains(it))
+    {
+        (message.hostname, rest) = (Some(hostname), after);
     }
     if let Some((app_name, proc_id, after)) = tag(rest) {
         (message.app_name, message.proc_id, rest) = (Some(app_name), proc_id, after);

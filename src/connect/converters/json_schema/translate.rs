@@ -274,7 +274,7 @@ fn symbols(part: Part<'_>) -> impl Iterator<Item = Part<'_>> {
     items(part, "enum").chain(part.get("const"))
 }
 
-fn items<'a>(part: Part<'a>, keyword: &str) -> impl Iterator<Item = Part<'a>> {
+fn items<'a>(part: Part<'a>, keyword: &str) -> impl Iterator<Item = Part<'a>> + use<'a> {
     part.get(keyword).into_iter().flat_map(Part::items)
 }
 

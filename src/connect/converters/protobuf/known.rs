@@ -168,7 +168,7 @@ impl Logical {
 fn write_numbers(first_tag: u32, numbers: &[i64], out: &mut Vec<u8>) {
     for (tag, &number) in (first_tag..)
         .zip(numbers)
-        .filter(|(_, &number)| number != 0)
+        .filter(|(_, number)| **number != 0)
     {
         encode_key(tag, WireType::Varint, out);
         encode_varint(number as u64, out);

@@ -120,14 +120,14 @@ impl Plugins {
             return Err(errors);
         };
         // A transform may route the records elsewhere.
-        if matches!(role, Role::Source(_)) && parts.transforms.is_empty() {
-            if let Some(Err(error)) = parts
+        if matches!(role, Role::Source(_))
+            && parts.transforms.is_empty()
+            && let Some(Err(error)) = parts
                 .own
                 .get(TOPIC)
                 .map(|it| it.trim().parse::<TopicName>())
-            {
-                return Err(vec![ConfigError::new(TOPIC, error)]);
-            }
+        {
+            return Err(vec![ConfigError::new(TOPIC, error)]);
         }
         if let Role::Sink(sink) = &mut role {
             sink.add_reporter(common.text(NAME), &settings)

@@ -143,12 +143,12 @@ impl Call<'_> {
     /// Waits for the tasks to stop, and fences those of a source. A task on a lost node would otherwise leave its
     /// transaction open, which holds up consumers.
     async fn end_tasks(&self, name: &str, old: &Connector) {
-        if self.await_no_tasks(name).await && old.kind == Kind::Source {
-            if let Ok(Err(error)) =
+        if self.await_no_tasks(name).await
+            && old.kind == Kind::Source
+            && let Ok(Err(error)) =
                 timeout(FENCING_MAX, offsets::fence(&self.worker.host, name)).await
-            {
-                log::warn!("can't fence the tasks of connector {name}: {error}");
-            }
+        {
+            log::warn!("can't fence the tasks of connector {name}: {error}");
         }
     }
 }

@@ -70,7 +70,7 @@ impl Settings {
     }
 
     /// The items of a list, without empty ones.
-    pub fn list(&self, key: &str) -> impl Iterator<Item = &str> {
+    pub fn list(&self, key: &str) -> impl Iterator<Item = &str> + use<'_> {
         self.text(key)
             .split(',')
             .map(str::trim)

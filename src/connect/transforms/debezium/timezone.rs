@@ -90,7 +90,7 @@ impl TimezoneConverter {
 
 fn write(instant: Timestamp, offset: Offset, format: &str) -> String {
     let text = instant
-        .to_zoned(offset.to_time_zone())
+        .to_zoned_datetime(offset.to_time_zone())
         .strftime(format)
         .to_string();
     text.strip_suffix("+00:00")

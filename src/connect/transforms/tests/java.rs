@@ -50,9 +50,9 @@ fn gives_the_stored_answers() {
     assert_same_answers(&stored());
 }
 
-/// Later versions of Java size some hash maps differently, which changes the order of their entries.
+/// The oracle runs on Java 17. Later versions size some hash maps differently, which changes the order of their entries.
 #[test]
-#[ignore = "needs Java 17"]
+#[ignore = "needs Maven and micromamba"]
 fn java_gives_the_stored_answers_and_agrees_on_more_cases() {
     let folder = env!("CARGO_MANIFEST_DIR");
     let mut oracle = Command::new(format!("{folder}/../../../tests/connect/java/run.sh"));

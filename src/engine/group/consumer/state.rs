@@ -188,8 +188,8 @@ impl ConsumerState {
             return false;
         };
         let missing = target.difference(&member.current.assigned);
-        let waits = missing.iter().any(|(t, p)| !self.is_free(t, p, id));
-        waits
+
+        missing.iter().any(|(t, p)| !self.is_free(t, p, id))
     }
 
     /// The tombstones that delete the whole group.

@@ -104,7 +104,7 @@ impl<P> LeaderReplica<P> {
 }
 
 impl Race {
-    fn peers_of(&self, runner: &Runner) -> impl Iterator<Item = &Runner> {
+    fn peers_of(&self, runner: &Runner) -> impl Iterator<Item = &Runner> + use<'_> {
         let id = runner.id;
         (self.runners.iter()).filter(move |peer| peer.id != id && peer.role != Role::Outsider)
     }

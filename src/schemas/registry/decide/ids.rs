@@ -88,7 +88,7 @@ impl Registry {
     }
 
     /// One id for each context.
-    fn ids_of(&self, guid: &str) -> impl Iterator<Item = (&str, u32)> {
+    fn ids_of(&self, guid: &str) -> impl Iterator<Item = (&str, u32)> + use<'_> {
         let guid = Guid::parse(guid);
         self.state.contexts().filter_map(move |context| {
             let id = self.state.ids_with_guid(context, guid?).next()?;
@@ -149,7 +149,11 @@ impl Registry {
         Some(first)
     }
 
-    fn uses(&self, context: &str, id: u32) -> impl Iterator<Item = (&Arc<str>, &Version)> {
+    fn uses(
+        &self,
+        context: &str,
+        id: u32,
+    ) -> impl Iterator<Item = (&Arc<str>, &Version)> + use<'_> {
         let uses = self.state.versions_with_id(context, id);
         uses.filter_map(|(subject, number)| Some((subject, self.state.version(subject, number)?)))
     }

@@ -160,7 +160,11 @@ impl Registry {
         equal.or_else(|| self.newest_first(subject, among).find(is_similar))
     }
 
-    fn newest_first(&self, subject: &str, among: Among) -> impl Iterator<Item = &Version> {
+    fn newest_first(
+        &self,
+        subject: &str,
+        among: Among,
+    ) -> impl Iterator<Item = &Version> + use<'_> {
         let versions = self.state.versions(subject).iter().rev();
         let count = match among {
             Among::Latest => 1,

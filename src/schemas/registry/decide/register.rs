@@ -30,10 +30,10 @@ impl Registry {
         }
         let config = self.config_in_scope(&subject);
         let normalize = normalize || config.normalize == Some(true);
-        if !config.completes_schemas() {
-            if let Some(version) = self.find_registered(&subject, body, normalize)? {
-                return self.registered(&subject, version, body, format, Vec::new());
-            }
+        if !config.completes_schemas()
+            && let Some(version) = self.find_registered(&subject, body, normalize)?
+        {
+            return self.registered(&subject, version, body, format, Vec::new());
         }
         self.check_registrable(&subject, body.given_id().is_some())?;
         let is_import = self.mode_in_scope(&subject).takes_ids();

@@ -54,7 +54,7 @@ impl Context {
     }
 
     /// The versions of one subject that have an id.
-    pub fn versions_of(&self, subject: &Arc<str>, id: u32) -> impl Iterator<Item = u32> + '_ {
+    pub fn versions_of(&self, subject: &Arc<str>, id: u32) -> impl Iterator<Item = u32> + use<'_> {
         let versions = (id, subject.clone(), 0)..=(id, subject.clone(), u32::MAX);
         self.ids.range(versions).map(|(_, _, version)| *version)
     }

@@ -48,7 +48,7 @@ impl State {
     }
 
     /// The versions that aren't deleted, in the order of their numbers.
-    pub fn undeleted(&self, subject: &str) -> impl DoubleEndedIterator<Item = &Version> {
+    pub fn undeleted(&self, subject: &str) -> impl DoubleEndedIterator<Item = &Version> + use<'_> {
         self.versions(subject).iter().filter(|it| !it.deleted)
     }
 
@@ -92,7 +92,10 @@ impl State {
             .filter(move |(subject, _)| names::has_prefix(subject, prefix))
     }
 
-    fn subjects_from(&self, start: &str) -> impl Iterator<Item = (&Arc<str>, &[Version])> {
+    fn subjects_from(
+        &self,
+        start: &str,
+    ) -> impl Iterator<Item = (&Arc<str>, &[Version])> + use<'_> {
         self.subjects
             .range::<str, _>((Bound::Included(start), Bound::Unbounded))
             .map(|(subject, versions)| (subject, versions.as_slice()))
@@ -115,7 +118,7 @@ impl State {
         &self,
         context: &str,
         id: u32,
-    ) -> impl Iterator<Item = (&Arc<str>, u32)> {
+    ) -> impl Iterator<Item = (&Arc<str>, u32)> + use<'_> {
         let context = self.contexts.get(context).into_iter();
         context.flat_map(move |context| context.versions(id))
     }
@@ -125,7 +128,7 @@ impl State {
         &self,
         subject: &str,
         id: u32,
-    ) -> impl Iterator<Item = &Version> {
+    ) -> impl Iterator<Item = &Version> + use<'_> {
         let context = self.contexts.get(names::context(subject));
         let found = context.zip(self.subjects.get_key_value(subject));
         found
@@ -137,7 +140,7 @@ impl State {
     }
 
     /// The ids of a content in a context, the lowest first.
-    pub fn ids_with_guid(&self, context: &str, guid: Guid) -> impl Iterator<Item = u32> + '_ {
+    pub fn ids_with_guid(&self, context: &str, guid: Guid) -> impl Iterator<Item = u32> + use<'_> {
         let context = self.contexts.get(context).into_iter();
         context.flat_map(move |context| context.ids(guid))
     }
@@ -161,7 +164,7 @@ impl State {
         subject: &Arc<str>,
         number: u32,
         deleted: bool,
-    ) -> impl Iterator<Item = (&Arc<str>, &Version)> {
+    ) -> impl Iterator<Item = (&Arc<str>, &Version)> + use<'_> {
         let first = (subject.clone(), number, Arc::from(""), 0);
         let target = subject.clone();
         self.links

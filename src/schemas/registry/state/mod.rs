@@ -54,12 +54,13 @@ impl State {
             Some((known, versions)) => (known.clone(), find::place(versions, number)),
             None => (subject, Err(0)),
         };
-        if let Some(current) = self.version_mut(&subject, number) {
-            if current.id == version.id && current.content == version.content {
-                current.deleted = version.deleted;
-                current.unknown = version.unknown;
-                return Ok(Effect::Added);
-            }
+        if let Some(current) = self.version_mut(&subject, number)
+            && current.id == version.id
+            && current.content == version.content
+        {
+            current.deleted = version.deleted;
+            current.unknown = version.unknown;
+            return Ok(Effect::Added);
         }
         self.share_content(&subject, &mut version)?;
         let (place, effect) = match place {

@@ -206,12 +206,12 @@ impl Encoder<'_> {
     /// The branch that the value names, or else the first that holds it unchanged, or else the first that it fits. With it
     /// the value without the name.
     fn branch<'v>(&self, branches: &[TypeId], value: &'v Json) -> Option<(usize, &'v Json)> {
-        if let Json::Object(members) = value {
-            if let (1, Some((name, inner))) = (members.len(), members.first()) {
-                let is_named = |id: &TypeId| self.types.get(*id).full_name() == name;
-                if let Some(index) = branches.iter().position(is_named) {
-                    return Some((index, inner));
-                }
+        if let Json::Object(members) = value
+            && let (1, Some((name, inner))) = (members.len(), members.first())
+        {
+            let is_named = |id: &TypeId| self.types.get(*id).full_name() == name;
+            if let Some(index) = branches.iter().position(is_named) {
+                return Some((index, inner));
             }
         }
         let fits = |id: &TypeId| self.may_fit(*id, value);

@@ -300,10 +300,10 @@ impl<'a> Loader<'a> {
             }
         }
         for id in 0..schemas.len() {
-            if let Kind::Reference(target) = schemas[id].kind {
-                if let Kind::Reference(end) = schemas[target as usize].kind {
-                    schemas[id].kind = Kind::Reference(end);
-                }
+            if let Kind::Reference(target) = schemas[id].kind
+                && let Kind::Reference(end) = schemas[target as usize].kind
+            {
+                schemas[id].kind = Kind::Reference(end);
             }
         }
         Ok(())

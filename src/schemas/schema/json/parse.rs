@@ -132,7 +132,6 @@ impl<'a> Parser<'a> {
 
     fn skip(&mut self, byte: u8) -> bool {
         let is_next = self.peek() == Some(byte);
-        // Rust 1.95 miscompiles `+= usize::from(is_next)` (rust-lang/rust#158206).
         if is_next {
             self.position += 1;
         }
@@ -240,11 +239,11 @@ impl<'a> Parser<'a> {
 
     fn number(&mut self) -> Parsed<Value> {
         let text = self.token(Lexer::number)?.text;
-        if let [b'0', rest @ ..] = text.trim_start_matches('-').as_bytes() {
-            if rest.first().is_some_and(u8::is_ascii_digit) {
-                self.position -= rest.len();
-                return Err("a number has a leading zero".to_owned());
-            }
+        if let [b'0', rest @ ..] = text.trim_start_matches('-').as_bytes()
+            && rest.first().is_some_and(u8::is_ascii_digit)
+        {
+            self.position -= rest.len();
+            return Err("a number has a leading zero".to_owned());
         }
         if self.dialect == Dialect::Avro {
             return Ok(Value::Number(text.into()));

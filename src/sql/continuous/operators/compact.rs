@@ -31,8 +31,7 @@ impl<'de, T: DeserializeOwned> Deserialize<'de> for Compact<T> {
 }
 
 pub fn append(bytes: &mut Vec<u8>, value: &impl Serialize) {
-    *bytes = postcard::to_extend(value, std::mem::take(bytes))
-        .expect("the lengths of its lists are known");
+    postcard::to_extend(value, bytes).expect("the lengths of its lists are known");
 }
 
 /// Reads the next of the values that were appended.

@@ -213,10 +213,11 @@ impl Over {
                 .outdated
                 .extend(stored.get(end).map(|it| it.name.clone().into()));
         }
-        if let (Some(unranked), Some(last)) = (&revision.unranked, (start..end).next_back()) {
-            if rows[last].running.is_none() && stored[last].name >= *unranked {
-                revision.outdated.clear();
-            }
+        if let (Some(unranked), Some(last)) = (&revision.unranked, (start..end).next_back())
+            && rows[last].running.is_none()
+            && stored[last].name >= *unranked
+        {
+            revision.outdated.clear();
         }
         let mut evaluators = Vec::from_iter(
             self.calls

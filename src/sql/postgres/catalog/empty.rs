@@ -148,13 +148,13 @@ fn remove_empty_joins(select: &mut ast::Select) -> Vec<String> {
         _ => None,
     }));
     for item in &mut select.projection {
-        if let (SelectItem::UnnamedExpr(expr), Some(alias)) = (&*item, name_of_item(item)) {
-            if is_column_of(expr, &names) {
-                *item = SelectItem::ExprWithAlias {
-                    expr: expr.clone(),
-                    alias,
-                };
-            }
+        if let (SelectItem::UnnamedExpr(expr), Some(alias)) = (&*item, name_of_item(item))
+            && is_column_of(expr, &names)
+        {
+            *item = SelectItem::ExprWithAlias {
+                expr: expr.clone(),
+                alias,
+            };
         }
     }
     replace_columns_by_null(select, &names);

@@ -24,10 +24,10 @@ pub fn topics_with_columns(syntax: &ast::Statement) -> Option<ast::Statement> {
         _ => None,
     };
     let mut statement = Select::parse_syntax(TOPICS).ok()?;
-    if let ast::Statement::Query(query) = &mut statement {
-        if let SetExpr::Select(select) = &mut *query.body {
-            select.selection = condition;
-        }
+    if let ast::Statement::Query(query) = &mut statement
+        && let SetExpr::Select(select) = &mut *query.body
+    {
+        select.selection = condition;
     }
     Some(statement)
 }

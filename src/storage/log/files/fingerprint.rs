@@ -32,15 +32,14 @@ impl Fingerprints {
     }
 
     fn iter(&self) -> impl Iterator<Item = Fingerprint> + '_ {
-        self.0
-            .chunks_exact(FINGERPRINT_BYTES)
-            .map(|mut bytes| Fingerprint {
-                first: bytes.get_i64(),
-                next: bytes.get_i64(),
-                epoch: bytes.get_i32(),
-                crc: bytes.get_u32(),
-                is_compacted: bytes.get_u8() != 0,
-            })
+        let (entries, _) = self.0.as_chunks::<FINGERPRINT_BYTES>();
+        (entries.iter().map(|entry| entry.as_slice())).map(|mut bytes| Fingerprint {
+            first: bytes.get_i64(),
+            next: bytes.get_i64(),
+            epoch: bytes.get_i32(),
+            crc: bytes.get_u32(),
+            is_compacted: bytes.get_u8() != 0,
+        })
     }
 
     /// The first offset that both have, but in different batches. Compacted batches are compared by their epochs only.

@@ -62,7 +62,7 @@ impl DropBehind {
 impl ReadPlan {
     /// Call it before a consumer's read. If that is alone and reads from the disk, it returns a job that evicts its earlier
     /// records, for a thread that may block.
-    pub fn drop_behind(&self) -> Option<impl FnOnce() + Send + 'static> {
+    pub fn drop_behind(&self) -> Option<impl FnOnce() + Send + use<>> {
         let (position, file) = (
             self.start.position,
             self.file.as_ref().filter(|_| self.may_drop_behind)?.clone(),

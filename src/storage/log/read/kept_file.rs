@@ -20,7 +20,7 @@ impl KeptFile {
     /// `None` if too many are open.
     pub fn new(base: Offset, file: Arc<dyn File>) -> Option<KeptFile> {
         let has_room = KEPT_FILES.fetch_add(1, Relaxed) < descriptors::for_sealed_segments();
-        Some(KeptFile { base, file }).filter(|_| has_room)
+        has_room.then_some(KeptFile { base, file })
     }
 }
 

@@ -116,10 +116,10 @@ impl SealedSegment {
                 Some((_, reason)) => Err((end, reason)),
             })
         };
-        if indexed.position < len {
-            if let Ok(sealed) = scan_from(indexed)? {
-                return Ok(Ok(sealed));
-            }
+        if indexed.position < len
+            && let Ok(sealed) = scan_from(indexed)?
+        {
+            return Ok(Ok(sealed));
         }
         // The index entry may be wrong, and not the batches.
         scan_from(OffsetPosition::of_segment(base))

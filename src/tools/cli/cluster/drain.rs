@@ -66,10 +66,10 @@ pub async fn plan(
     let others = without_cordoned(bootstrap, admin, others).await;
     let mut quick = others.clone();
     quick.retain(|id, _| !slow.contains(id));
-    if quick.len() < others.len() {
-        if let Ok(planned) = patiently(|| drain::plan(admin, broker, &quick)).await {
-            return Ok((quick, planned));
-        }
+    if quick.len() < others.len()
+        && let Ok(planned) = patiently(|| drain::plan(admin, broker, &quick)).await
+    {
+        return Ok((quick, planned));
     }
     let planned = patiently(|| drain::plan(admin, broker, &others)).await?;
     for id in others.keys().filter(|id| slow.contains(id)) {

@@ -77,10 +77,10 @@ impl Definition {
                 initial_state: None,
             });
         };
-        if let Some(name) = outer.remove("name") {
-            if *config.entry("name").or_insert(name.clone()) != name {
-                return Err("the name in the config differs from the connector's name".into());
-            }
+        if let Some(name) = outer.remove("name")
+            && *config.entry("name").or_insert(name.clone()) != name
+        {
+            return Err("the name in the config differs from the connector's name".into());
         }
         let initial_state = outer
             .get("initial_state")

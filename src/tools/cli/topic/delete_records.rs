@@ -50,13 +50,13 @@ pub async fn run(args: Args) -> Result<(), CliError> {
         return Err(error.into());
     }
     // A timestamp, or an offset that was meant for another partition, must not empty this one.
-    if let StartAt::Offset(offset) = args.before {
-        if let Some(((_, partition), range)) = ranges.iter().find(|(_, it)| it.end < offset) {
-            return Err(CliError::failed(format!(
-                "partition {partition} ends at offset {}, before {offset}; to delete all its records, use --before end",
-                range.end
-            )));
-        }
+    if let StartAt::Offset(offset) = args.before
+        && let Some(((_, partition), range)) = ranges.iter().find(|(_, it)| it.end < offset)
+    {
+        return Err(CliError::failed(format!(
+            "partition {partition} ends at offset {}, before {offset}; to delete all its records, use --before end",
+            range.end
+        )));
     }
     let mut deletions = Vec::new();
     for (key, mut to) in offsets_at(&admin, &ranges, args.before).await? {

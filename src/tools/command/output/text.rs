@@ -96,7 +96,7 @@ impl<T: Copy> Table<T> {
 
 fn render(columns: &[Column], rows: usize) -> Text {
     let mut table = comfy_table::Table::new();
-    table.load_preset(presets::NOTHING);
+    table.load_style(presets::NOTHING);
     for row in 0..=rows {
         // A column has to be as wide as its cells are after escaping.
         table.add_row(columns.iter().map(|it| super::escape::line(&it.cells[row])));

@@ -369,7 +369,7 @@ fn problems(
 }
 
 /// What a cluster that has grown from one node still has to change.
-fn single_replicas(call: &Call, unreplicated: Faulty) -> impl Iterator<Item = Problem> {
+fn single_replicas(call: &Call, unreplicated: Faulty) -> impl Iterator<Item = Problem> + use<> {
     let existing = (unreplicated.partitions > 0).then(|| Problem {
         is_outage: false,
         text: format!("There is only one replica of {}.", unreplicated.extent()),

@@ -15,7 +15,7 @@ const CONNECTOR: [&str; 2] = ["connector", "connectors"];
 pub const REMEDY: &str = "The page Connectors & queries shows why.";
 
 /// A sentence for each kind that has a problem.
-pub async fn problems(call: &Call) -> impl Iterator<Item = String> {
+pub async fn problems(call: &Call) -> impl Iterator<Item = String> + use<> {
     let (connectors, queries) = tokio::join!(
         timeout(TIMEOUT, connectors::troubled(call)),
         timeout(TIMEOUT, queries::failing(call))

@@ -67,7 +67,7 @@ impl<T> Page<T> {
 }
 
 /// Returns whether a text contains this one, in any letter case.
-pub fn containing(search: &str) -> impl Fn(&str) -> bool {
+pub fn containing(search: &str) -> impl Fn(&str) -> bool + use<> {
     let search = search.trim().to_lowercase();
     move |text| search.is_empty() || text.to_lowercase().contains(&search)
 }

@@ -136,10 +136,10 @@ impl Copiers {
             let progress = lock(&task.progress);
             let name = format_args!("partition {topic}-{partition}");
             report.copied_bytes += progress.bytes;
-            if let Some((error, since)) = &progress.failure {
-                if matches!(error, Error::Diverged(_)) || since.elapsed() > FAILURE_TOLERANCE {
-                    report.problem(name, error);
-                }
+            if let Some((error, since)) = &progress.failure
+                && (matches!(error, Error::Diverged(_)) || since.elapsed() > FAILURE_TOLERANCE)
+            {
+                report.problem(name, error);
             }
             if let Some((from, to)) = progress.missed {
                 let last = to + -1;

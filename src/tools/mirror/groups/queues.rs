@@ -36,7 +36,7 @@ pub struct QueueCopy {
 
 impl QueueCopy {
     /// How the group at the target will differ from that at the source.
-    pub(super) fn notes(&self) -> impl Iterator<Item = String> {
+    pub(super) fn notes(&self) -> impl Iterator<Item = String> + use<> {
         let (partitions, records) = (
             plural(self.unstarted, "partition"),
             plural(self.repeated, "finished record"),

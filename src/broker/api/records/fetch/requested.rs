@@ -91,10 +91,10 @@ impl Rights {
 
     /// Returns when there are other ACLs.
     pub async fn changed(self) {
-        if let Some(mut changes) = self.0 {
-            if changes.changed().await.is_ok() {
-                return;
-            }
+        if let Some(mut changes) = self.0
+            && changes.changed().await.is_ok()
+        {
+            return;
         }
         pending().await
     }

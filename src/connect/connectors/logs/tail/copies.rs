@@ -116,13 +116,11 @@ impl Tail {
             let head = self.head_of(candidate)?;
             if head.is_some_and(|head| {
                 head.len() < Mark::covered(mark.position) || mark.has_head(&head)
-            }) {
-                if let Some(end) = self
-                    .end_of(candidate)?
-                    .filter(|end| end.position < mark.position)
-                {
-                    return Ok(Some((index, end)));
-                }
+            }) && let Some(end) = self
+                .end_of(candidate)?
+                .filter(|end| end.position < mark.position)
+            {
+                return Ok(Some((index, end)));
             }
         }
         Ok(None)

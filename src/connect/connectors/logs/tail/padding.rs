@@ -33,10 +33,10 @@ impl Padding {
     /// text before it has been erased.
     fn shrunk(mut self, content: &mut Content, charset: Charset) -> io::Result<Option<Padding>> {
         let charset = charset.of_file(&content.head()?);
-        if let Some(last) = self.start.checked_sub(charset.width() as u64) {
-            if charset.unpadded_len(&content.read(last, charset.width())?) == 0 {
-                return Ok(None);
-            }
+        if let Some(last) = self.start.checked_sub(charset.width() as u64)
+            && charset.unpadded_len(&content.read(last, charset.width())?) == 0
+        {
+            return Ok(None);
         }
         loop {
             let bytes = content.read(self.start, PROBE_BYTES)?;

@@ -199,11 +199,11 @@ impl Tail {
             if !is_intact {
                 return Ok(Progress::Truncated);
             }
-            if let Some(glimpse) = glimpse {
-                if !content.contains(&glimpse)? {
-                    self.file_mut(id).glimpse = None;
-                    return Ok(Progress::Refilled);
-                }
+            if let Some(glimpse) = glimpse
+                && !content.contains(&glimpse)?
+            {
+                self.file_mut(id).glimpse = None;
+                return Ok(Progress::Refilled);
             }
             let (is_at_end, charset) = (bytes.len() < len, charset.of_file(&head));
             if is_at_end && content.is_compressed() {

@@ -355,7 +355,6 @@ impl Cursor {
     /// Whether a row that is deleted is in the topic, given how it compares with the cursor.
     pub fn covers_removal(&mut self, ordering: Ordering) -> bool {
         let is_counted = ordering.is_eq() && self.count > 0;
-        // Rust 1.95 may miscompile a comparison that is both cast to a number and branched on (rust-lang/rust#158206).
         if is_counted {
             self.count -= 1;
         }

@@ -143,11 +143,11 @@ impl Streamed {
         change: Change,
     ) -> Result<()> {
         let key = settled_key(events, self.relation.oid);
-        if key.is_some() && key != self.settled_key.as_deref() {
-            if let Some(settled) = Streamed::describe(server, events, self.relation.clone()).await?
-            {
-                *self = settled;
-            }
+        if key.is_some()
+            && key != self.settled_key.as_deref()
+            && let Some(settled) = Streamed::describe(server, events, self.relation.clone()).await?
+        {
+            *self = settled;
         }
         if let Some(new) = change.rows().1.filter(|new| self.logged.lacks_label(new)) {
             self.learn_labels(server, events, new).await?;

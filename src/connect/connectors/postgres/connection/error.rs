@@ -83,7 +83,7 @@ impl SqlError {
                 .find_map(|field| field.strip_prefix(&[code]))
                 .map(String::from_utf8_lossy)
         };
-        let parts: Vec<_> = [b'M', b'D', b'H'].into_iter().filter_map(field).collect();
+        let parts: Vec<_> = b"MDH".iter().copied().filter_map(field).collect();
         let state = field(b'C').unwrap_or(CONNECTION_FAILURE.into());
         let error = SqlError::new(&state, parts.join("; "));
         let ends_session = field(b'V').or(field(b'S')).is_some_and(|it| it != "ERROR");

@@ -173,10 +173,10 @@ impl PostgresSink {
             .advance(&mut self.connection, positions)
             .await?;
         let outcome = transaction::apply(&mut self.connection, batch, rejected).await?;
-        if !outcome.refused.is_empty() {
-            if let Some(violation) = transaction::check(&mut self.connection).await? {
-                return Ok(Attempt::Violated(violation));
-            }
+        if !outcome.refused.is_empty()
+            && let Some(violation) = transaction::check(&mut self.connection).await?
+        {
+            return Ok(Attempt::Violated(violation));
         }
         // Before the commit, so that a crash can't lose a dead letter.
         for (index, refusal) in outcome.refused {

@@ -323,7 +323,7 @@ impl<'a, 'r> Planner<'a, 'r> {
         connection: &mut Connection,
     ) -> Result<Planned> {
         let is_tombstone = record.value.value.is_null();
-        let defaults = Some(&self.options.locale).filter(|_| origin == Origin::Unknown);
+        let defaults = (origin == Origin::Unknown).then_some(&self.options.locale);
         let known = match self.tables.remove(&name) {
             None => Table::describe(connection, &name).await?,
             known => known,

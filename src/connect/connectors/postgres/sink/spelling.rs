@@ -5,7 +5,7 @@
 use std::sync::LazyLock;
 
 use jiff::tz::{Offset, TimeZone};
-use jiff::{Timestamp, Zoned};
+use jiff::{Timestamp, ZonedDateTime};
 use klamm_connect::{ConfigError, Losses, Result, Settings, Text};
 use regex::Regex;
 
@@ -204,9 +204,9 @@ impl Locale {
         let seasons = ["2026-01-15T00:00Z", "2026-07-15T00:00Z"].map(|it| {
             it.parse::<Timestamp>()
                 .expect("it is valid")
-                .to_zoned(self.zone.clone())
+                .to_zoned_datetime(self.zone.clone())
         });
-        let spells = |time: &Zoned, formats: &[&str]| {
+        let spells = |time: &ZonedDateTime, formats: &[&str]| {
             (time.offset() == Offset::UTC && UTC.is_match(written))
                 || formats
                     .iter()

@@ -91,10 +91,12 @@ impl Plan {
         for (field, column) in &written {
             let text = parameter(field, column, record, options, self.origin);
             let text = text.map_err(|it| it.context(format_args!("column {}", field.column)))?;
-            if options.adds_columns && self.origin != Origin::Unknown && action != Action::Delete {
-                if let Some(change) = room_for(field, column, text.as_deref()) {
-                    return Ok(Outcome::Needs(change));
-                }
+            if options.adds_columns
+                && self.origin != Origin::Unknown
+                && action != Action::Delete
+                && let Some(change) = room_for(field, column, text.as_deref())
+            {
+                return Ok(Outcome::Needs(change));
             }
             count_bytes(&mut bytes, text.as_deref())?;
             if let Some(text) = &text {

@@ -123,7 +123,7 @@ impl Holders {
         holders
     }
 
-    fn of(&self, task: &Task) -> impl Iterator<Item = &Holder> {
+    fn of(&self, task: &Task) -> impl Iterator<Item = &Holder> + use<'_> {
         self.0.get(task).into_iter().flatten()
     }
 }

@@ -68,12 +68,12 @@ impl<'m> Matching<'m> {
             .map(|(position, member)| (member.fingerprint, position))
             .collect();
         for (one, member) in self.old.iter().enumerate() {
-            if let Some(other) = positions.get(&member.fingerprint) {
-                if judge.accepts(member.schema, self.new[*other].schema) {
-                    self.partners_of_old[one] = Some(*other);
-                    self.partners_of_new[*other] = Some(one);
-                    missing -= 1;
-                }
+            if let Some(other) = positions.get(&member.fingerprint)
+                && judge.accepts(member.schema, self.new[*other].schema)
+            {
+                self.partners_of_old[one] = Some(*other);
+                self.partners_of_new[*other] = Some(one);
+                missing -= 1;
             }
         }
         for one in 0..self.old.len() {

@@ -28,10 +28,9 @@ fn spot<'a>(keyword: &'static str, name: &'a str) -> Spot<'a> {
 fn required<'a>(judge: &mut Judge<'a, '_>, old: &'a Objects, new: &'a Objects) {
     for name in new.required.difference(&old.required) {
         if let (true, Some(schema)) = (old.properties.contains_key(name), new.properties.get(name))
+            && !judge.new_has_default(*schema)
         {
-            if !judge.new_has_default(*schema) {
-                judge.find(spot("required", name), kinds::REQUIRED_ATTRIBUTE_ADDED);
-            }
+            judge.find(spot("required", name), kinds::REQUIRED_ATTRIBUTE_ADDED);
         }
     }
 }
@@ -89,11 +88,11 @@ fn added<'a>(
         }
         return;
     }
-    if let Some(other) = schema_for_others(judge, old, name, |id| judge.old_kind(id)) {
-        if !judge.compare(spot, other, schema) {
-            let kind = kinds::PROPERTY_ADDED_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL;
-            judge.find(spot, kind);
-        }
+    if let Some(other) = schema_for_others(judge, old, name, |id| judge.old_kind(id))
+        && !judge.compare(spot, other, schema)
+    {
+        let kind = kinds::PROPERTY_ADDED_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL;
+        judge.find(spot, kind);
     }
     if is_required && !has_default {
         judge.find(spot, kinds::REQUIRED_PROPERTY_ADDED_TO_UNOPEN_CONTENT_MODEL);

@@ -193,10 +193,10 @@ impl<'a> Run<'a> {
         for (index, id) in ids.iter().enumerate() {
             let answer = self.ask(*id, it, seen)?;
             matches |= answer != Answer::No;
-            if answer == Answer::Yes {
-                if let Some(first) = certain.replace(index) {
-                    return it.fail(Problem::TwoMatches(first, index));
-                }
+            if answer == Answer::Yes
+                && let Some(first) = certain.replace(index)
+            {
+                return it.fail(Problem::TwoMatches(first, index));
             }
         }
         it.require(matches, Problem::NoMatch("oneOf"))

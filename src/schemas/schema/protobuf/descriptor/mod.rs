@@ -261,7 +261,7 @@ fn numbers(descriptor: &DynamicMessage, field: &str) -> HashSet<i32> {
 fn children<'a>(
     descriptor: &'a DynamicMessage,
     field: &str,
-) -> impl Iterator<Item = &'a DynamicMessage> {
+) -> impl Iterator<Item = &'a DynamicMessage> + use<'a> {
     let values = values(descriptor, field).iter();
     values.filter_map(Reflected::as_message)
 }

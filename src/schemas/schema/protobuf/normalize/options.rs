@@ -67,10 +67,10 @@ fn simplify(value: &mut Value) {
             entries.retain(|(_, value)| *value != Value::List(Vec::new()));
             for (_, value) in entries.iter_mut() {
                 simplify(value);
-                if let Value::List(values) = value {
-                    if values.len() == 1 {
-                        *value = values.remove(0);
-                    }
+                if let Value::List(values) = value
+                    && values.len() == 1
+                {
+                    *value = values.remove(0);
                 }
             }
             entries.sort_by(|left, right| left.0.cmp(&right.0));

@@ -158,10 +158,10 @@ impl Table {
         );
         let text = &*self.charset.decode(number, line, &self.notes)?;
         if let Some((splitter, columns)) = &mut self.layout {
-            if let Some(row) = splitter.add(number, text)? {
-                if let Some(values) = columns.values(&row, &mut self.notes)? {
-                    entries.push(columns.entry(&row, &values));
-                }
+            if let Some(row) = splitter.add(number, text)?
+                && let Some(values) = columns.values(&row, &mut self.notes)?
+            {
+                entries.push(columns.entry(&row, &values));
             }
             return Ok(());
         }

@@ -309,10 +309,10 @@ impl Migrations {
     /// A signal has had all rows of the table with this OID written again.
     pub fn finish_signal(&mut self, oid: u32) {
         let is_table = |tracked: &Tracked| tracked.fingerprint.oid == oid;
-        if let Some(index) = self.tables.iter().position(is_table) {
-            if let Duty::Warn(staleness) = &mut self.table_mut(index).duty {
-                staleness.take_if(|plan| !plan.sweeps);
-            }
+        if let Some(index) = self.tables.iter().position(is_table)
+            && let Duty::Warn(staleness) = &mut self.table_mut(index).duty
+        {
+            staleness.take_if(|plan| !plan.sweeps);
         }
     }
 
