@@ -319,7 +319,7 @@ impl Recovery {
         let reason = match &self.checkpoint {
             Some(_) if first > self.start => "the segment is missing".into(),
             None if first > self.start.max(self.expected.start) => format!(
-                "the segment is missing, and so is the checkpoint. If the records below offset {first} \
+                "the segment is missing, and there is no intact checkpoint. If the records below offset {first} \
                  were deleted, or to accept their loss, create the empty file {}",
                 segment_path(&self.dir, first, START_SUFFIX).display()
             ),
