@@ -1,5 +1,6 @@
 //! The whole client with a fake broker, and what the tests of its parts share.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use super::fake_broker::{FakeBroker, TOPIC};
@@ -259,7 +260,7 @@ async fn fetching_continues_after_errors_and_stops_at_corruption() {
     }
     consumer.seek(TOPIC, 0, StartAt::Beginning).await.unwrap();
     let error = consumer.poll(Duration::from_secs(10)).await.unwrap_err();
-    assert!(matches!(error, ClientError::Corrupt { .. }), "{error}");
+    assert_matches!(error, ClientError::Corrupt { .. }, "{error}");
     assert!(!error.is_retriable());
 }
 

@@ -132,6 +132,8 @@ impl IntoIterator for Segments {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     fn buffer(bytes: &[u8]) -> BytesMut {
@@ -163,7 +165,7 @@ mod tests {
         assert_eq!(refused(b"\0\0\0\0"), FrameError::Empty);
         for length in [-1i32, i32::MAX, i32::MIN, FRAME_BYTES_MAX as i32 + 1] {
             let error = refused(&length.to_be_bytes());
-            assert!(matches!(error, FrameError::TooLarge { .. }), "{error}");
+            assert_matches!(error, FrameError::TooLarge { .. }, "{error}");
         }
     }
 

@@ -161,6 +161,8 @@ pub(super) fn read_value(bytes: &[u8], at: usize) -> Result<Value, ScanError> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use proptest::prelude::*;
 
@@ -173,10 +175,7 @@ mod tests {
         for marker in [0xdbu8, 0xc6, 0xdd] {
             let bytes = [marker, 0x7f, 0xff, 0xff, 0xff, 0xc0];
             let error = scan_small(&bytes).unwrap_err();
-            assert!(
-                matches!(error, ScanError::Length { .. }),
-                "{marker:#x}: {error}"
-            );
+            assert_matches!(error, ScanError::Length { .. }, "{marker:#x}: {error}");
         }
         assert_eq!(
             scan_small(&[0x92, 1]),
@@ -204,7 +203,7 @@ mod tests {
         deepest.push(0xc0);
         assert_eq!(scan_small(&deepest), Ok(()));
         deepest.insert(0, 0x91);
-        assert!(matches!(scan_small(&deepest), Err(ScanError::Depth { .. })));
+        assert_matches!(scan_small(&deepest), Err(ScanError::Depth { .. }));
 
         let mut many = vec![0xdc, 1000u16.to_be_bytes()[0], 1000u16.to_be_bytes()[1]];
         many.extend([0xc0; 1000]);

@@ -117,6 +117,8 @@ fn raised_to(bytes: &[u8]) -> Option<u16> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     /// Commands of a later build.
@@ -139,9 +141,9 @@ mod tests {
         assert_eq!(refused.to_string(), named.to_string());
         // The command is unknown although the version is supported, and without any version.
         let damaged = decode_commands(&proposal, 6).unwrap_err();
-        assert!(matches!(damaged, RaftError::Damaged(_)), "{damaged}");
+        assert_matches!(damaged, RaftError::Damaged(_), "{damaged}");
         let damaged = decode_commands(&encode(&[paint]).unwrap(), 5).unwrap_err();
-        assert!(matches!(damaged, RaftError::Damaged(_)), "{damaged}");
+        assert_matches!(damaged, RaftError::Damaged(_), "{damaged}");
     }
 
     #[test]
@@ -153,12 +155,12 @@ mod tests {
         let proposal = encode(&[command]).unwrap();
         assert_eq!(decode_commands(&proposal, 3).unwrap().len(), 1);
         let refused = decode_commands(&proposal, 2).unwrap_err();
-        assert!(matches!(
+        assert_matches!(
             refused,
             RaftError::LaterVersion {
                 spoken: 3,
                 known: 2
             }
-        ));
+        );
     }
 }

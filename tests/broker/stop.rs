@@ -1,5 +1,6 @@
 //! A clean stop: requests in flight are answered, and the next start knows that the last run ended cleanly.
 
+use std::assert_matches;
 use std::path::PathBuf;
 
 use klamm::model::ErrorCode;
@@ -28,7 +29,7 @@ fn connect_and_never_read(broker: &Broker) -> Wire {
             .unwrap();
     }
     // Something of it has come, so the broker is at it.
-    assert!(matches!(wire.next_event(), Ok(Event::Frame(_))));
+    assert_matches!(wire.next_event(), Ok(Event::Frame(_)));
     wire
 }
 

@@ -1,5 +1,7 @@
 //! `klamm::admin`, as a Rust program uses it.
 
+use std::assert_matches;
+
 use klamm::admin::offsets::{self, Target};
 use klamm::admin::{AdminError, brokers, drain, reassignment};
 use klamm::client::ProducerConfig;
@@ -18,7 +20,7 @@ async fn a_drain_is_previewed_and_then_carried_out_in_a_task() {
         let before = reassignment::current(&admin).await.unwrap();
         let targets = brokers::available(&admin).await.unwrap();
         let unknown = drain::plan(&admin, BrokerId(9), &targets).await;
-        assert!(matches!(unknown, Err(AdminError::UnknownBroker(..))));
+        assert_matches!(unknown, Err(AdminError::UnknownBroker(..)));
 
         let plan = drain::plan(&admin, broker, &targets).await.unwrap();
         let expected = r#"{"topic":"orders","partition":0,"replicas":[1,2]}"#;
@@ -60,7 +62,7 @@ async fn a_reset_stays_within_the_partition_and_changes_nothing_until_it_is_appl
         assert_eq!(plan(target).await[0].to, Offset(expected), "{target:?}");
     }
     let of_committed = offsets::plan_reset(&admin, "g", &[], Target::Latest).await;
-    assert!(matches!(of_committed, Err(AdminError::NoCommittedOffsets)));
+    assert_matches!(of_committed, Err(AdminError::NoCommittedOffsets));
 
     let changes = plan(Target::Shift(4)).await;
     offsets::reset(&admin, "g", &changes).await.unwrap();

@@ -1,6 +1,7 @@
 //! When members commit, and which offsets: only those of records that the application has processed, and none after the
 //! member has lost its partitions.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
@@ -65,7 +66,7 @@ async fn explicit_commits_cover_only_records_that_a_poll_returned() {
     assert_eq!(committed(&client).await, expected);
     let foreign: GroupOffsets = [((TOPIC.to_owned(), 99), Offset(3))].into();
     let error = consumer.commit_offsets(&foreign).await.unwrap_err();
-    assert!(matches!(error, ClientError::Invalid(_)), "{error}");
+    assert_matches!(error, ClientError::Invalid(_), "{error}");
     consumer.close().await.unwrap();
     assert_eq!(committed(&client).await, expected);
 }

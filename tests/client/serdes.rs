@@ -1,5 +1,6 @@
 //! `klamm::serdes`, as a Rust program uses it.
 
+use std::assert_matches;
 use std::sync::{Arc, OnceLock};
 
 use klamm::model::Timestamp;
@@ -35,7 +36,7 @@ async fn a_schema_is_registered_and_used_over_http_in_a_task() {
     let task = tokio::spawn(async move {
         let (subject, schema) = ("orders-value", NewSchema::new(SchemaType::Avro, ORDER));
         let missing = registry.get(subject, None).await;
-        assert!(matches!(missing, Err(SerdesError::Refused(40401, _))));
+        assert_matches!(missing, Err(SerdesError::Refused(40401, _)));
         let id = registry.register(subject, &schema).await.unwrap();
         assert_eq!(registry.list().await.unwrap()[0].id, id);
         let other = NewSchema::new(SchemaType::Avro, ORDER.replace("long", "string"));
@@ -47,7 +48,7 @@ async fn a_schema_is_registered_and_used_over_http_in_a_task() {
         let mut decoder = Decoder::new(registry.clone(), FORM);
         assert_eq!(decode(&mut decoder, &value).await.unwrap().unwrap(), JSON);
         let truncated = decode(&mut decoder, &value[..5]).await;
-        assert!(matches!(truncated, Err(SerdesError::Mismatch(..))));
+        assert_matches!(truncated, Err(SerdesError::Mismatch(..)));
         assert_eq!(decode(&mut decoder, b"text").await.unwrap(), None);
         assert_eq!(registry.purge(subject, None).await.unwrap(), [1]);
     });
@@ -104,7 +105,7 @@ async fn a_source_needs_no_http_and_is_asked_again_for_a_schema_that_it_lacked()
     let source = InMemory::default();
     let mut decoder = Decoder::new(source.clone(), FORM);
     let early = decode(&mut decoder, &value).await;
-    assert!(matches!(early, Err(SerdesError::UnknownSchema(_))));
+    assert_matches!(early, Err(SerdesError::UnknownSchema(_)));
     source.0.set(schema).unwrap();
     assert_eq!(decode(&mut decoder, &value).await.unwrap().unwrap(), JSON);
 }

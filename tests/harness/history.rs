@@ -162,6 +162,8 @@ fn text(value: &[u8]) -> String {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     fn sent(writer: usize, value: &str, sends: usize, outcome: Outcome) -> Sent {
@@ -206,20 +208,19 @@ mod tests {
             checked(&read, Copies::AsOftenAsSent).unwrap_err()
         };
         let lost = checked(&GOOD[..4], Copies::AsOftenAsSent).unwrap_err();
-        assert!(matches!(lost, Violation::Lost { offset: 4, .. }), "{lost}");
+        assert_matches!(lost, Violation::Lost { offset: 4, .. }, "{lost}");
         let changed = broken(4, (4, "a2'"));
-        assert!(
-            matches!(changed, Violation::Changed { offset: 4, .. }),
-            "{changed}"
-        );
+        assert_matches!(changed, Violation::Changed { offset: 4, .. }, "{changed}");
         let invented = broken(2, (2, "c0"));
-        assert!(
-            matches!(invented, Violation::Invented { offset: 2, .. }),
+        assert_matches!(
+            invented,
+            Violation::Invented { offset: 2, .. },
             "{invented}"
         );
         let duplicated = broken(2, (2, "a0"));
-        assert!(
-            matches!(duplicated, Violation::Duplicated { times: 2, .. }),
+        assert_matches!(
+            duplicated,
+            Violation::Duplicated { times: 2, .. },
             "{duplicated}"
         );
         let gap = checked(&[(0, "a0"), (2, "a1")], Copies::AsOftenAsSent).unwrap_err();
@@ -232,15 +233,16 @@ mod tests {
         let there = [(0, b"a0".to_vec())];
         assert_eq!(check(&acked, &there, Copies::One), Ok(()));
         let lost = check(&acked, &[], Copies::One).unwrap_err();
-        assert!(matches!(lost, Violation::Lost { offset: -1, .. }), "{lost}");
+        assert_matches!(lost, Violation::Lost { offset: -1, .. }, "{lost}");
     }
 
     #[test]
     fn reordered_records_of_a_writer_are_found() {
         let read = [(0, "a0"), (1, "b1"), (2, "a1"), (3, "b0"), (4, "a2")];
         let reordered = checked(&read, Copies::AsOftenAsSent).unwrap_err();
-        assert!(
-            matches!(reordered, Violation::Reordered { writer: 1, .. }),
+        assert_matches!(
+            reordered,
+            Violation::Reordered { writer: 1, .. },
             "{reordered}"
         );
     }
@@ -248,9 +250,6 @@ mod tests {
     #[test]
     fn an_idempotent_writers_record_is_there_once() {
         let twice = checked(&GOOD, Copies::One).unwrap_err();
-        assert!(
-            matches!(twice, Violation::Duplicated { times: 2, .. }),
-            "{twice}"
-        );
+        assert_matches!(twice, Violation::Duplicated { times: 2, .. }, "{twice}");
     }
 }

@@ -1,5 +1,7 @@
 //! Topics and configs, administrated by librdkafka's AdminClient and by rskafka.
 
+use std::assert_matches;
+
 use klamm::record::Codec;
 use klamm_harness::Node;
 use rdkafka::admin::{
@@ -190,7 +192,7 @@ async fn rskafka_administrates_topics() {
     controller.create_topic("u", 1, 1, 5_000).await.unwrap();
     let error = controller.create_topic("u", 1, 1, 5_000).await.unwrap_err();
     let exists = ProtocolError::TopicAlreadyExists;
-    assert!(matches!(error, Error::ServerError { protocol_error, .. } if protocol_error == exists));
+    assert_matches!(error, Error::ServerError { protocol_error, .. } if protocol_error == exists);
     controller.delete_topic("u", 5_000).await.unwrap();
     let topics = client.list_topics().await.unwrap();
     let partitions: Vec<i32> = topics[0].partitions.iter().copied().collect();

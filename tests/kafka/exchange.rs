@@ -1,6 +1,7 @@
 //! Each library reads the records that another one writes, with the same keys, values, headers and timestamps. This is
 //! tested with each codec. Records are compressed in the broker's files if the producer compressed them.
 
+use std::assert_matches;
 use std::collections::HashMap;
 
 use klamm::client::{ProducerConfig, ProducerRecord, partition_of_key};
@@ -204,10 +205,7 @@ async fn records_get_the_brokers_time_with_log_append_time() {
     let producer: FutureProducer = rdkafka(&broker, &[]);
     let delivery = send(&producer, "t", 0, &many()[0]).await;
     let given = delivery.unwrap().unwrap().timestamp;
-    assert!(
-        matches!(given, Timestamp::LogAppendTime(time) if time > TIME),
-        "{given:?}"
-    );
+    assert_matches!(given, Timestamp::LogAppendTime(time) if time > TIME);
     let consumer = consumer_at(&broker, "t", 0, Offset::Offset(0), &[]);
     assert_eq!(next_message(&consumer).timestamp(), given);
     row.works();

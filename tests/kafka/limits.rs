@@ -1,5 +1,7 @@
 //! Large records, and records that are too large for the broker.
 
+use std::assert_matches;
+
 use klamm::record::Codec;
 use klamm_harness::Node;
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
@@ -94,14 +96,12 @@ async fn rskafka_gets_an_error_for_a_record_that_is_too_large() {
         )
     };
     let error = produce(TOO_LARGE).await.unwrap_err();
-    assert!(
-        matches!(
-            error,
-            Error::ServerError {
-                protocol_error: ProtocolError::MessageTooLarge,
-                ..
-            }
-        ),
+    assert_matches!(
+        error,
+        Error::ServerError {
+            protocol_error: ProtocolError::MessageTooLarge,
+            ..
+        },
         "{error}"
     );
     assert_eq!(produce(LARGE).await.unwrap(), [0]);

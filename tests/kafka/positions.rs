@@ -1,5 +1,6 @@
 //! The first and the last offset of a partition, offsets by timestamp, and consumers that wait at the end.
 
+use std::assert_matches;
 use std::time::{Duration, Instant};
 
 use klamm::record::Codec;
@@ -133,8 +134,8 @@ async fn an_offset_that_is_not_there_is_an_error_or_a_reset() {
         .fetch_records(11, 1..1_000, 1_000)
         .await
         .unwrap_err();
-    assert!(matches!(error, Error::ServerError { protocol_error, .. }
-            if protocol_error == ProtocolError::OffsetOutOfRange));
+    assert_matches!(error, Error::ServerError { protocol_error, .. }
+            if protocol_error == ProtocolError::OffsetOutOfRange);
     rdkafka.works();
     rskafka.works();
 }

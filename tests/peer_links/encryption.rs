@@ -1,5 +1,6 @@
 //! Links with TLS: what can be read on the wire, nodes with different settings, and a proxy that ends TLS.
 
+use std::assert_matches;
 use std::future::Future;
 use std::io;
 use std::net::SocketAddr;
@@ -227,10 +228,7 @@ fn an_encrypted_link_tells_a_stop_from_a_crash() {
             }
             let is_down = |state: &LinkState| matches!(state, LinkState::Down { .. });
             let state = until(peer.control(), is_down).await;
-            assert!(
-                matches!(state, LinkState::Down { lost, .. } if lost == why),
-                "{state:?}"
-            );
+            assert_matches!(state, LinkState::Down { lost, .. } if lost == why);
         }
     });
 }

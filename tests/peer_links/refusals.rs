@@ -1,5 +1,7 @@
 //! Nodes that are refused, and what both sides learn of it.
 
+use std::assert_matches;
+
 use klamm::actors::peer::{Down, LinkState, PeerSettings};
 use klamm::model::{BrokerId, ClusterId, Incarnation};
 use klamm::protocol::peer::{PeerSecret, RefusalCode};
@@ -55,13 +57,13 @@ fn a_foreign_cluster_is_refused_and_a_node_without_one_is_not() {
             ..settings(ONE)
         };
         let state = dialed(without(), settings(TWO), &[ONE]).await;
-        assert!(matches!(state, LinkState::Up { .. }), "{state:?}");
+        assert_matches!(state, LinkState::Up { .. });
         let two_without = PeerSettings {
             cluster_id: None,
             ..settings(TWO)
         };
         let state = dialed(settings(ONE), two_without, &[ONE]).await;
-        assert!(matches!(state, LinkState::Up { .. }), "{state:?}");
+        assert_matches!(state, LinkState::Up { .. });
     });
 }
 
@@ -69,7 +71,7 @@ fn a_foreign_cluster_is_refused_and_a_node_without_one_is_not() {
 fn a_node_that_was_not_introduced_may_connect_with_the_secret() {
     run(async {
         let state = dialed(settings(ONE), settings(TWO), &[]).await;
-        assert!(matches!(state, LinkState::Up { .. }), "{state:?}");
+        assert_matches!(state, LinkState::Up { .. });
     });
 }
 

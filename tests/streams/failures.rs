@@ -1,5 +1,7 @@
 //! Malformed records, and functions that panic.
 
+use std::assert_matches;
+
 use klamm::model::Offset;
 use klamm::record::Header;
 use klamm_streams::{Error, Topology};
@@ -18,14 +20,12 @@ async fn a_malformed_record_stops_the_instance_after_all_earlier_results() {
         app.send(&["a=1", "a=1", malformed, "a=1"]).await;
         for _ in 0..2 {
             let error = app.failure(&refusing_zero()).await;
-            assert!(
-                matches!(
-                    error,
-                    Error::Malformed {
-                        offset: Offset(2),
-                        ..
-                    }
-                ),
+            assert_matches!(
+                error,
+                Error::Malformed {
+                    offset: Offset(2),
+                    ..
+                },
                 "{error}"
             );
             assert_eq!(app.read("out", 0).await, ["a=1", "a=2"], "{malformed}");

@@ -1,5 +1,6 @@
 //! An instance stops rather than give wrong results.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use klamm::client::{ClientError, partition_of_key};
@@ -114,8 +115,9 @@ async fn deleted_input_is_not_skipped() {
         .await
         .unwrap();
     let error = app.failure(&pipe(counts)).await;
-    assert!(
-        matches!(error, Error::Client(ClientError::OffsetOutOfRange { .. })),
+    assert_matches!(
+        error,
+        Error::Client(ClientError::OffsetOutOfRange { .. }),
         "{error}"
     );
     app.expect(&["a=1"]).await;

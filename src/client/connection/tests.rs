@@ -1,5 +1,7 @@
 //! Tests of `connection`.
 
+use std::assert_matches;
+
 use super::*;
 use crate::fake_broker::{FakeBroker, Fault, TOPIC};
 use klamm_protocol::{Records, produce};
@@ -61,6 +63,6 @@ async fn a_timeout_ends_a_connection_whose_peer_does_not_read() {
     let request = produce(64 << 20);
     let call = connection.call::<produce::Api>(&request, Duration::ZERO);
     let error = call.await.unwrap_err();
-    assert!(matches!(error, ClientError::Timeout { .. }), "{error}");
+    assert_matches!(error, ClientError::Timeout { .. }, "{error}");
     end(&connection).await;
 }

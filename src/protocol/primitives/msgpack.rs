@@ -301,6 +301,7 @@ impl<'de> VariantAccess<'de> for &mut Items<'_, '_> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
     use std::collections::BTreeMap;
     use std::io::BufReader;
     use std::net::IpAddr;
@@ -409,6 +410,6 @@ mod tests {
         };
         assert!(decode::<Shape>(&nested(DEPTH_MAX)).is_ok());
         let refused = decode::<Shape>(&nested(DEPTH_MAX + 1));
-        assert!(matches!(refused, Err(Error::DepthLimitExceeded)));
+        assert_matches!(refused, Err(Error::DepthLimitExceeded));
     }
 }

@@ -235,6 +235,8 @@ pub(super) fn encode(mut header: BatchHeader, payload: &[u8]) -> Result<Bytes, R
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use crate::{BatchBuilder, Header};
 
@@ -330,19 +332,16 @@ mod tests {
             assert_eq!(after.header().base_timestamp, HORIZON);
             assert_eq!(records_of(&after), records_of(&before), "{codec:?}");
             // The horizon is set only once.
-            assert!(matches!(filtered(&after, retention_of), Filtered::All));
+            assert_matches!(filtered(&after, retention_of), Filtered::All);
         }
     }
 
     #[test]
     fn batches_that_stay_or_go_as_a_whole_are_reported_as_such() {
         let batch = batch(Codec::None);
-        assert!(matches!(
-            filtered(&batch, |_| Retention::Keep),
-            Filtered::All
-        ));
+        assert_matches!(filtered(&batch, |_| Retention::Keep), Filtered::All);
         let nothing = filtered(&batch, |_| Retention::Remove);
-        assert!(matches!(nothing, Filtered::Nothing));
+        assert_matches!(nothing, Filtered::Nothing);
     }
 
     #[test]

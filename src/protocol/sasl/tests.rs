@@ -1,5 +1,7 @@
 //! Both sides of each mechanism against each other, and against the RFC's example.
 
+use std::assert_matches;
+
 use base64::prelude::{BASE64_STANDARD, Engine};
 
 use super::node::{NodeKey, Proofs};
@@ -88,10 +90,7 @@ fn names_are_unescaped_and_nobody_acts_as_another() {
         "p=tls-unique,,n=a,r=x",
         "n,,n=a,r=x,tokenauth=true",
     ] {
-        assert!(
-            matches!(user(message), Err(SaslError::Malformed(_))),
-            "{message}"
-        );
+        assert_matches!(user(message), Err(SaslError::Malformed(_)), "{message}");
     }
     assert_eq!(
         plain::parse(b"alice\0alice\0secret"),
@@ -182,10 +181,7 @@ fn a_bearer_token_is_read_as_in_the_rfc() {
         "n,,\x01auth=Bearer t\x01auth=Bearer u\x01\x01",
     ] {
         let parsed = parse(message);
-        assert!(
-            matches!(parsed, Err(SaslError::Malformed(_))),
-            "{message:?}"
-        );
+        assert_matches!(parsed, Err(SaslError::Malformed(_)), "{message:?}");
     }
 }
 

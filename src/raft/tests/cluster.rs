@@ -1,6 +1,7 @@
 //! Voters and observers in one process, with a network that can cut, delay, lose and repeat
 //! messages. A killed node continues from a copy of its disk at that moment.
 
+use std::assert_matches;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -365,10 +366,7 @@ impl Cluster {
         let mut leadership = self.node(id).leadership();
         let follows = leadership.wait_for(|now| *now == Leadership::Follower { leader });
         let followed = timeout(TIMEOUT, follows).await;
-        assert!(
-            matches!(followed, Ok(Ok(_))),
-            "{id} doesn't follow {leader:?}"
-        );
+        assert_matches!(followed, Ok(Ok(_)), "{id} doesn't follow {leader:?}");
     }
 
     /// Waits for a leader.

@@ -1,5 +1,7 @@
 //! The guard's checks, each against a bug of async-raft 0.6.1.
 
+use std::assert_matches;
+
 use async_raft::raft::{AppendEntriesResponse, ConflictOpt, Entry, EntryPayload, VoteRequest};
 use tempfile::TempDir;
 
@@ -249,7 +251,7 @@ fn entries_too_large_for_one_message_are_split() {
         &Sent::new(&request, remainder),
         success(),
     );
-    assert!(matches!(answered, Answer::Pass(answer, Some(3)) if answer.success));
+    assert_matches!(answered, Answer::Pass(answer, Some(3)) if answer.success);
 }
 
 fn success() -> Appended {
@@ -306,9 +308,9 @@ fn only_a_follower_without_the_first_entry_needs_a_copy() {
         other => panic!("{other:?}"),
     }
     let lost = send::answer(log_start, &sent(3, 2), conflict(2));
-    assert!(matches!(lost, Answer::NeedsCopy), "{lost:?}");
+    assert_matches!(lost, Answer::NeedsCopy);
     let behind = send::answer(log_start, &sent(5, 5), conflict(4));
-    assert!(matches!(behind, Answer::Pass(_, None)), "{behind:?}");
+    assert_matches!(behind, Answer::Pass(_, None));
 }
 
 #[test]

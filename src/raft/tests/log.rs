@@ -1,5 +1,7 @@
 //! Raft's log: each entry is applied once, and applied entries stay.
 
+use std::assert_matches;
+
 use async_raft::RaftStorage;
 use tempfile::TempDir;
 use uuid::Uuid;
@@ -132,6 +134,6 @@ fn a_log_with_a_gap_is_reported_as_damaged() {
     batch.remove(&key);
     tree.apply(batch).unwrap();
     let damaged = Log::open(tree, LogPosition::default()).unwrap_err();
-    assert!(matches!(damaged, RaftError::Damaged(_)), "{damaged}");
+    assert_matches!(damaged, RaftError::Damaged(_), "{damaged}");
     assert!(damaged.to_string().contains("entry 3"), "{damaged}");
 }

@@ -1,5 +1,7 @@
 //! Observers: nodes without a vote.
 
+use std::assert_matches;
+
 use tokio::time::{Duration, sleep, timeout};
 
 use super::cluster::{Cluster, TIMEOUT, three_voters, voters};
@@ -208,9 +210,6 @@ async fn an_observer_gives_founders_no_vote() {
     };
     let asked = crate::RaftRpc(crate::codec::encode(&envelope).unwrap().into());
     let answer = cluster.node(FOURTH).handle(BrokerId(1), asked).await;
-    assert!(
-        matches!(answer, Err(crate::RaftError::NoVote)),
-        "{answer:?}"
-    );
+    assert_matches!(answer, Err(crate::RaftError::NoVote));
     cluster.stop().await;
 }

@@ -1,5 +1,6 @@
 //! Proposals and settings: what is written together, and what is refused.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -58,16 +59,13 @@ async fn a_store_in_use_and_two_voters_are_refused() {
     let dir = TempDir::new().unwrap();
     let raft = start(dir.path()).await;
     let second = MetaStore::open(dir.path());
-    assert!(matches!(second, Err(MetaError::InUse { .. })), "{second:?}");
+    assert_matches!(second, Err(MetaError::InUse { .. }));
     raft.shutdown().await;
 
     let store = MetaStore::open(dir.path()).unwrap();
     let two = RaftSettings::new(NODE, vec![NODE, BrokerId(2)]);
     let refused = Raft::start(two, store.clone(), Arc::new(NoPeers));
-    assert!(matches!(
-        refused,
-        Err(RaftError::NumberOfVoters { count: 2 })
-    ));
+    assert_matches!(refused, Err(RaftError::NumberOfVoters { count: 2 }));
     // The config only says how a cluster begins.
     let other = RaftSettings::new(NODE, vec![BrokerId(2)]);
     let raft = Raft::start(other, store, Arc::new(NoPeers)).unwrap();
@@ -86,7 +84,7 @@ async fn a_proposal_that_is_too_large_is_refused_and_a_large_one_is_kept() {
         configs: BTreeMap::new(),
     };
     let refused = raft.propose(vec![topic(5_000_000)]).await;
-    assert!(matches!(refused, Err(ProposeError::TooLarge { .. })));
+    assert_matches!(refused, Err(ProposeError::TooLarge { .. }));
     let kept = raft.propose(vec![topic(300_000)]).await.unwrap();
     raft.shutdown().await;
     let raft = start(dir.path()).await;

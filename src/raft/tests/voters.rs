@@ -1,5 +1,6 @@
 //! The guarantees of a cluster of three voters.
 
+use std::assert_matches;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -249,17 +250,15 @@ async fn messages_that_are_not_from_a_voter_are_refused() {
     ];
     for (from, message) in messages {
         let refused = raft.handle(BrokerId(from), RaftRpc(message.clone())).await;
-        assert!(
-            matches!(
-                refused,
-                Err(RaftError::BadMessage(_) | crate::RaftError::NoVote)
-            ),
+        assert_matches!(
+            refused,
+            Err(RaftError::BadMessage(_) | crate::RaftError::NoVote),
             "{message:?}: {refused:?}"
         );
     }
     cluster.stop().await;
     let stopped = raft.handle(BrokerId(2), RaftRpc(forged(2, 2))).await;
-    assert!(matches!(stopped, Err(RaftError::Stopped)), "{stopped:?}");
+    assert_matches!(stopped, Err(RaftError::Stopped));
 }
 
 /// Run with `KLAMM_ROUNDS=60 cargo test --release -p klamm-raft measure -- --ignored --nocapture`.

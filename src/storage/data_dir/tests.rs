@@ -1,5 +1,7 @@
 //! Tests of `data_dir`.
 
+use std::assert_matches;
+
 use super::*;
 use crate::fs::{FaultyFs, RealFs, parent_of, read_all};
 use klamm_model::{BrokerId, ClusterId, TopicId};
@@ -23,7 +25,7 @@ fn a_second_broker_on_the_same_directory_is_refused_by_its_name() {
     let open = || DataDir::open(Arc::new(RealFs), temporary.path());
     let first = open().unwrap();
     let error = open().unwrap_err();
-    assert!(matches!(error, DataDirError::InUse(_)));
+    assert_matches!(error, DataDirError::InUse(_));
     let path = temporary.path().display().to_string();
     assert!(error.to_string().contains(&path), "{error}");
     drop(first);
@@ -71,7 +73,7 @@ fn an_identity_that_cannot_be_read_is_an_error_and_not_a_new_directory() {
         "version=1\nnode.id=x\n",
     ] {
         replace_file(&fs, &file, text.as_bytes()).unwrap();
-        assert!(matches!(open(&fs), Err(DataDirError::Identity { .. })));
+        assert_matches!(open(&fs), Err(DataDirError::Identity { .. }));
     }
 }
 
@@ -154,7 +156,7 @@ fn a_log_that_is_put_aside_is_there_or_where_it_was_after_a_crash_and_only_so_ma
     }
     make_log(&fs, &dir);
     let refused = dir.quarantine(&id).unwrap_err();
-    assert!(matches!(refused, DataDirError::QuarantineFull { .. }));
+    assert_matches!(refused, DataDirError::QuarantineFull { .. });
     assert!(fs.is_dir(&dir.log_dir(&id)).unwrap());
 }
 

@@ -1,5 +1,6 @@
 //! The journal with plain files. `log/tests/power_loss.rs` tests it with a log.
 
+use std::assert_matches;
 use std::io::IoSlice;
 use std::sync::mpsc::{Receiver, channel};
 
@@ -320,8 +321,9 @@ fn damage_to_any_commit_is_reported_until_it_is_accepted_and_costs_no_other_comm
         disk.flip_bit(file, position as u64, 0);
         for _ in 0..2 {
             let error = Rig::open(disk.clone()).err();
-            assert!(
-                matches!(error, Some(DataDirError::JournalDamaged { .. })),
+            assert_matches!(
+                error,
+                Some(DataDirError::JournalDamaged { .. }),
                 "byte {position}"
             );
         }
@@ -340,7 +342,7 @@ fn an_unreadable_block_is_damage_and_costs_no_earlier_commit() {
     let disk = rig.disk.restart();
     disk.fail_reads_at(&rig.journal_files()[0], 4_096);
     let error = Rig::open(disk.clone()).err();
-    assert!(matches!(error, Some(DataDirError::JournalDamaged { .. })));
+    assert_matches!(error, Some(DataDirError::JournalDamaged { .. }));
     accept_damage(&disk, Path::new(DATA)).unwrap();
     assert_eq!(Rig::open(disk).unwrap().read(&path(0)), "text");
 }

@@ -151,6 +151,8 @@ impl Preallocation {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     const SEGMENT: u64 = 1 << 30;
@@ -200,7 +202,7 @@ mod tests {
     fn large_syncs_have_none_and_it_changes_with_them() {
         let (mut preallocation, mut size) = after_syncs_of(SMALL_SYNC_BYTES_MAX + 1);
         let large = preallocation.grow(size, 100, SEGMENT);
-        assert!(matches!(large, Growth::Reserve { .. }), "{large:?}");
+        assert_matches!(large, Growth::Reserve { .. });
         for _ in 0..SYNCS_A_SAMPLE {
             size += 100;
             preallocation.record_sync(size);
@@ -224,6 +226,6 @@ mod tests {
         zeros_of(preallocation.grow(size, 170, SEGMENT));
         preallocation.record_truncation(size);
         let next = preallocation.grow(size, 170, SEGMENT);
-        assert!(matches!(next, Growth::Reserve { .. }), "{next:?}");
+        assert_matches!(next, Growth::Reserve { .. });
     }
 }

@@ -179,6 +179,8 @@ pub(super) fn begin_reset(log: &mut Log, offset: Offset) -> Result<(), LogError>
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::super::tests::{
         NOW, batch_at, location, make_parent, read_all_from, stamp, stamped, sync,
     };
@@ -301,7 +303,7 @@ mod tests {
                 continue;
             }
             let refused = log.append_replicated(&[pushed(20)], NOW);
-            assert!(matches!(refused, Err(LogError::Failed(_))), "{operation}");
+            assert_matches!(refused, Err(LogError::Failed(_)), "{operation}");
             drop(log);
             let log = open(&fs);
             assert!(log.end_offset() >= Offset(20), "{operation}");

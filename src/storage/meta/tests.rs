@@ -1,5 +1,6 @@
 //! The metadata store on a real disk, and what damage does to it.
 
+use std::assert_matches;
 use std::fs;
 
 use tempfile::TempDir;
@@ -63,7 +64,7 @@ fn a_value_that_sled_would_put_into_a_file_of_its_own_is_refused() {
     let mut batch = MetaBatch::default();
     batch.put(b"k", vec![1; VALUE_BYTES_MAX + 1]);
     let refused = tree.apply(batch);
-    assert!(matches!(refused, Err(MetaError::ValueTooLarge { .. })));
+    assert_matches!(refused, Err(MetaError::ValueTooLarge { .. }));
     let blobs = fs::read_dir(dir.path().join("blobs"));
     assert_eq!(blobs.map_or(0, Iterator::count), 0);
 }

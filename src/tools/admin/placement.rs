@@ -241,6 +241,7 @@ pub fn changed(placed: &[Placement], mut planned: Vec<Placement>) -> Vec<Placeme
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
     use std::collections::BTreeSet;
 
     use proptest::prelude::*;
@@ -278,7 +279,7 @@ mod tests {
         assert_eq!(replicas(&changed(&now, planned)), [vec![2, 3], vec![3, 2]]);
         left.remove(&BrokerId(2));
         let refused = restrict(&now, &left).unwrap_err();
-        assert!(matches!(refused, AdminError::TooFewBrokers(it) if it == now[0]));
+        assert_matches!(refused, AdminError::TooFewBrokers(it) if it == now[0]);
         // Broker 3 is offline: it keeps its replicas, and gets no others.
         let mut left = brokers(&[None; 4]);
         left.remove(&BrokerId(3));

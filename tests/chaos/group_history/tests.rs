@@ -1,5 +1,7 @@
 //! Each violation is made once, and must be found.
 
+use std::assert_matches;
+
 use super::*;
 
 fn records() -> Vec<Vec<(i64, Vec<u8>)>> {
@@ -113,7 +115,7 @@ fn a_record_that_no_member_received_is_found() {
 fn a_record_that_does_not_exist_is_found() {
     for invented in [received(2, "x"), received(4, "e")] {
         let found = with(1, 2, Some(invented)).unwrap_err();
-        assert!(matches!(found, Violation::Invented { .. }), "{found}");
+        assert_matches!(found, Violation::Invented { .. }, "{found}");
     }
 }
 
@@ -121,10 +123,7 @@ fn a_record_that_does_not_exist_is_found() {
 fn an_owner_that_skips_or_repeats_a_record_is_found() {
     for jumped in [received(3, "d"), received(1, "b")] {
         let found = with(1, 2, Some(jumped)).unwrap_err();
-        assert!(
-            matches!(found, Violation::Jumped { next: 2, .. }),
-            "{found}"
-        );
+        assert_matches!(found, Violation::Jumped { next: 2, .. }, "{found}");
     }
 }
 
@@ -139,8 +138,9 @@ fn a_commit_behind_an_unreceived_record_is_found() {
     };
     assert_eq!(check(runs(), &observations), Err(expected));
     let beyond = check(runs(), &[(30, 31, 5)]).unwrap_err();
-    assert!(
-        matches!(beyond, Violation::CommittedUnreceived { unreceived: 4, .. }),
+    assert_matches!(
+        beyond,
+        Violation::CommittedUnreceived { unreceived: 4, .. },
         "{beyond}"
     );
 }
@@ -238,7 +238,7 @@ fn a_record_may_be_repeated_once_after_a_rebalance() {
     ];
     for rounds in jumps {
         let found = repeats(rounds).unwrap_err();
-        assert!(matches!(found, Violation::Jumped { .. }), "{found}");
+        assert_matches!(found, Violation::Jumped { .. }, "{found}");
     }
 }
 
@@ -279,10 +279,10 @@ fn stale_records_may_come_first_if_a_partition_was_revoked_before_its_first_reco
         ("past an unreceived record", returns(true, &[], &[0, 3])),
         ("a second jump", returns(true, &[], &[0, 2, 3, 2])),
     ] {
-        assert!(matches!(found, Err(Violation::Jumped { .. })), "{case}");
+        assert_matches!(found, Err(Violation::Jumped { .. }), "{case}");
     }
     let found = returns(true, &[], &[0, 1, 1]);
-    assert!(matches!(found, Err(Violation::StartedBefore { .. })));
+    assert_matches!(found, Err(Violation::StartedBefore { .. }));
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Members that share topics, and the calls that their listeners get.
 
+use std::assert_matches;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
@@ -155,9 +156,9 @@ async fn invalid_subscriptions_and_settings_are_refused() {
     let says = "group workers has no committed offset for partition work-";
     assert!(error.to_string().starts_with(says), "{error}");
     let error = consumer.subscribe([TOPIC], group()).unwrap_err();
-    assert!(matches!(error, ClientError::Invalid(_)), "{error}");
+    assert_matches!(error, ClientError::Invalid(_), "{error}");
     let assigned = consumer.assign_topic(TOPIC, klamm::client::StartAt::End);
-    assert!(matches!(assigned.await, Err(ClientError::Invalid(_))));
+    assert_matches!(assigned.await, Err(ClientError::Invalid(_)));
     consumer.close().await.unwrap();
 
     let mut consumer = client.consumer(from_the_beginning());

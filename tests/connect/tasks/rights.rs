@@ -1,5 +1,7 @@
 //! A task has the rights of its connector's user, as long as that user has them.
 
+use std::assert_matches;
+
 use base64::prelude::{BASE64_STANDARD, Engine};
 use klamm::client::{GroupOffsets, ProducerConfig, TransactionError};
 use klamm::model::{ErrorCode, Offset};
@@ -213,8 +215,8 @@ fn a_client_with_all_transactional_ids_cannot_use_those_of_connectors() {
     };
     begin("connect-c-0").unwrap();
     let refusal = begin("_klamm-connect-c-0").unwrap_err();
-    assert!(
-        matches!(&refusal, TransactionError::NotBegun(it) if it.code() == Some(ErrorCode::ClusterAuthorizationFailed)),
+    assert_matches!(
+        &refusal, TransactionError::NotBegun(it) if it.code() == Some(ErrorCode::ClusterAuthorizationFailed),
         "{refusal}"
     );
 }

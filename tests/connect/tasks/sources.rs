@@ -1,5 +1,6 @@
 //! Each record of a source arrives exactly once.
 
+use std::assert_matches;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
@@ -61,10 +62,7 @@ fn a_successor_and_a_change_of_the_offsets_fence_the_previous_task() {
     let site = Site::start();
     let assert_fenced = |transaction: Transaction| {
         let committed = site.runtime.block_on(transaction.commit());
-        assert!(
-            matches!(committed, Err(TransactionError::Fenced { .. })),
-            "{committed:?}"
-        );
+        assert_matches!(committed, Err(TransactionError::Fenced { .. }));
     };
     site.create_topic("t", &[]);
     site.append("t", &["a", "b"]);

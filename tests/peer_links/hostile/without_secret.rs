@@ -1,5 +1,6 @@
 //! Connections that know no secret, or begin no handshake.
 
+use std::assert_matches;
 use std::time::Instant;
 
 use bytes::BytesMut;
@@ -81,13 +82,13 @@ fn many_silent_connections_keep_no_peer_out() {
                 body: segments(b"here"),
             })
             .await;
-        assert!(matches!(
+        assert_matches!(
             insider.hear().await,
             Some(Message::Answer {
                 id: 1,
                 outcome: Ok(_)
             })
-        ));
+        );
         still_serves(&one.peer(TWO)).await;
     });
 }

@@ -149,6 +149,8 @@ fn fingerprint(key: &TokenKey, password: &Password) -> String {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use futures_util::FutureExt;
 
     use super::*;
@@ -179,9 +181,9 @@ mod tests {
 
         let other = ClusterId("other".into());
         let foreign = login(&other).now_or_never().unwrap();
-        assert!(matches!(foreign, Err(TokenError::Invalid(_))));
+        assert_matches!(foreign, Err(TokenError::Invalid(_)));
         let too_late = login(&cluster).await;
-        assert!(matches!(too_late, Err(TokenError::Unavailable(_))));
+        assert_matches!(too_late, Err(TokenError::Unavailable(_)));
 
         let mut waiting = Box::pin(login(&cluster));
         assert!((&mut waiting).now_or_never().is_none());

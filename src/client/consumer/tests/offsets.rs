@@ -1,5 +1,7 @@
 //! Seeks, offset resets and impossible offsets.
 
+use std::assert_matches;
+
 use super::*;
 use crate::fake_broker::TOPIC;
 use crate::tests::{client, read};
@@ -105,14 +107,14 @@ async fn the_largest_offsets_do_not_overflow() {
     });
     consumer.seek(TOPIC, 0, last).await.unwrap();
     let error = poll(&mut consumer).await.unwrap_err();
-    assert!(matches!(error, ClientError::Corrupt { .. }), "{error}");
+    assert_matches!(error, ClientError::Corrupt { .. }, "{error}");
     let end = StartAt::Offset(Offset(i64::MAX));
     consumer.seek(TOPIC, 0, end).await.unwrap();
     let error = consumer
         .seek(TOPIC, 0, StartAt::Offset(Offset(i64::MIN)))
         .await
         .unwrap_err();
-    assert!(matches!(error, ClientError::Invalid(_)), "{error}");
+    assert_matches!(error, ClientError::Invalid(_), "{error}");
 }
 
 #[tokio::test]
@@ -128,7 +130,7 @@ async fn impossible_listed_offsets_are_refused() {
             StartAt::Time(Timestamp(5)),
         ] {
             let error = consumer.assign(TOPIC, 0, from).await.unwrap_err();
-            assert!(matches!(error, ClientError::Garbled { .. }), "{error}");
+            assert_matches!(error, ClientError::Garbled { .. }, "{error}");
         }
     }
 }

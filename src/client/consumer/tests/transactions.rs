@@ -1,5 +1,7 @@
 //! Markers and aborted transactions.
 
+use std::assert_matches;
+
 use proptest::prelude::*;
 
 use super::*;
@@ -82,7 +84,7 @@ async fn a_batch_that_only_looks_like_a_marker_is_corrupt() {
         .await
         .unwrap();
     let error = poll(&mut consumer).await.unwrap_err();
-    assert!(matches!(error, ClientError::Corrupt { .. }), "{error}");
+    assert_matches!(error, ClientError::Corrupt { .. }, "{error}");
 }
 
 proptest! {

@@ -1,5 +1,6 @@
 //! The buffer of records that are not sent yet.
 
+use std::assert_matches;
 use std::future::Future;
 
 use super::*;
@@ -46,10 +47,7 @@ async fn a_record_that_cannot_fit_is_refused_at_once() {
         .send(ProducerRecord::to(TOPIC).value(&[0; 2000]))
         .await
         .unwrap_err();
-    assert!(matches!(
-        error,
-        ProduceError::RecordTooLarge { size_max: 1000, .. }
-    ));
+    assert_matches!(error, ProduceError::RecordTooLarge { size_max: 1000, .. });
 }
 
 #[tokio::test]

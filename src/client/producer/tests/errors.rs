@@ -1,5 +1,7 @@
 //! Records that are not delivered: timeouts, refusals and permanent errors.
 
+use std::assert_matches;
+
 use super::*;
 use crate::fake_broker::{FakeBroker, Fault};
 use crate::tests::client;
@@ -20,10 +22,7 @@ async fn retries_stop_at_the_delivery_timeout_and_later_records_are_delivered() 
         let producer = client(&broker).await.producer(config);
         let record = ProducerRecord::to(TOPIC).value(b"lost");
         let error = producer.send(record).await.unwrap().await.unwrap_err();
-        assert!(
-            matches!(error, ProduceError::DeliveryTimeout { .. }),
-            "{error}"
-        );
+        assert_matches!(error, ProduceError::DeliveryTimeout { .. }, "{error}");
         assert!(error.is_retriable() && error.to_string().contains("t-0"));
 
         broker.script(|_| Fault::None);

@@ -1,5 +1,7 @@
 //! Transactions whose requests fail, and whose answers get lost.
 
+use std::assert_matches;
+
 use super::*;
 use crate::fake_broker::{FakeBroker, Fault};
 use crate::tests::client;
@@ -85,11 +87,9 @@ async fn a_record_that_fails_aborts_its_transaction_only() {
     let (broker, producer) = start("app").await;
     broker.fail([Fault::Error(ErrorCode::InvalidRecord)], Fault::None);
     let error = commit(&producer, &["refused"]).await.unwrap_err();
-    assert!(
-        matches!(
-            error,
-            TransactionError::SendFailed(ProduceError::Refused { .. })
-        ),
+    assert_matches!(
+        error,
+        TransactionError::SendFailed(ProduceError::Refused { .. }),
         "{error}"
     );
 
@@ -112,10 +112,7 @@ async fn a_dropped_transaction_fails_its_records_and_is_aborted_before_the_next(
     let (broker, producer) = start("app").await;
     let transaction = delivered(&producer).await;
     let refused = producer.begin().await.unwrap_err();
-    assert!(
-        matches!(refused, TransactionError::NotBegun(_)),
-        "{refused}"
-    );
+    assert_matches!(refused, TransactionError::NotBegun(_), "{refused}");
     broker.fail([], Fault::Silence);
     let unanswered = ProducerRecord::to(TOPIC).value(b"unanswered");
     let unanswered = transaction.send(unanswered).await.unwrap();

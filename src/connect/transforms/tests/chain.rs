@@ -1,5 +1,7 @@
 //! What the comparison with Java doesn't show: messages, refusals, and the sharing of schemas and values.
 
+use std::assert_matches;
+
 use klamm_connect::{
     Config, Data, ErrorKind, Field, Record, Schema, Struct, Type, Value, Warnings,
 };
@@ -217,8 +219,8 @@ fn records_share_derived_schemas_and_keep_their_allocations() {
         let address = list.as_ptr();
         let record = Record::new("t", Struct::new(&schema, vec![id.into(), list.into()]));
         let data = chain.apply(record).unwrap().unwrap().value;
-        assert!(
-            matches!(data.value.get("list"), Some(Value::Array(list)) if list.as_ptr() == address)
+        assert_matches!(
+            data.value.get("list"), Some(Value::Array(list)) if list.as_ptr() == address
         );
         data.schema.unwrap()
     });

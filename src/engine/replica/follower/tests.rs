@@ -1,5 +1,7 @@
 //! Tests of `follower`.
 
+use std::assert_matches;
+
 use super::*;
 
 const EPOCH: LeaderEpoch = LeaderEpoch(9);
@@ -128,7 +130,7 @@ fn a_log_that_ends_below_the_leaders_start_is_reset_to_that_start() {
     assert_eq!(taken, appends(Some(10), None, 0, 10));
     // At any offset other than its log's start, the leader has to look for a common point.
     let taken = take(&log, 3, push(15, 2, 10..20), &[]);
-    assert!(matches!(taken, PushOutcome::Mismatched(found) if found.end == Offset(3)));
+    assert_matches!(taken, PushOutcome::Mismatched(found) if found.end == Offset(3));
 }
 
 #[test]
@@ -301,7 +303,7 @@ fn a_log_that_would_miss_a_deletion_is_copied_again_once() {
     let (log, rest) = (Log::new(0, &[1, 1, 1]), [without_its_deletions(3..8)]);
     for batches in [&rest[..], &[]] {
         let taken = follower.take(&push(3, 1, 0..9), batches, &log);
-        assert!(matches!(taken, PushOutcome::Mismatched(found) if found.end == Offset::ZERO));
+        assert_matches!(taken, PushOutcome::Mismatched(found) if found.end == Offset::ZERO);
     }
     let taken = follower.take(&push(0, -1, 0..9), &[batch(0..3, 1)], &log);
     assert_eq!(taken, appends(Some(0), None, 0, 0));

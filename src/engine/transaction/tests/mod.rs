@@ -6,6 +6,7 @@ mod limits;
 mod records;
 mod transactions;
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 
 use super::*;
@@ -68,7 +69,7 @@ impl Runtime {
     /// The same with an open transaction.
     fn open_in_epoch(epoch: i16) -> Runtime {
         let mut runtime = Runtime::in_epoch(epoch);
-        assert!(matches!(runtime.ask(add(epoch, &[0])), Answer::Verified(_)));
+        assert_matches!(runtime.ask(add(epoch, &[0])), Answer::Verified(_));
         runtime
     }
 

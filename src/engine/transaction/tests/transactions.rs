@@ -1,5 +1,7 @@
 //! The course of a transaction.
 
+use std::assert_matches;
+
 use super::*;
 
 #[test]
@@ -35,7 +37,7 @@ fn the_next_transaction_waits_for_the_markers_and_takes_one_write() {
     assert_eq!(runtime.log.len(), written + 1);
     for ticket in tickets {
         let answer = &runtime.answers[&ticket];
-        assert!(matches!(answer, Answer::Verified(token) if token.position > markers.position));
+        assert_matches!(answer, Answer::Verified(token) if token.position > markers.position);
     }
     assert_eq!(runtime.describe("t").unwrap().partitions.len(), 3);
 }

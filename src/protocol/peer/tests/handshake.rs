@@ -1,5 +1,7 @@
 //! The frames with which a connection begins, and the proof that both nodes know the secret.
 
+use std::assert_matches;
+
 use bytes::Bytes;
 use proptest::prelude::*;
 
@@ -163,7 +165,7 @@ fn other_protocols_are_refused() {
     ] {
         let mut stream = BytesMut::from(start);
         let error = split_handshake_frame(&mut stream);
-        assert!(matches!(error, Err(PeerFrameError::Frame(_))), "{error:?}");
+        assert_matches!(error, Err(PeerFrameError::Frame(_)));
     }
     // A client's request.
     let error = Hello::decode(&[0x95, 18, 0, 7, 0xc0, 0x90]);

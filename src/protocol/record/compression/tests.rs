@@ -1,5 +1,7 @@
 //! Tests of `compression`.
 
+use std::assert_matches;
+
 use super::*;
 use lz4_flex::frame::{BlockMode, FrameInfo};
 use proptest::prelude::*;
@@ -105,7 +107,7 @@ fn the_largest_window_of_kafka_is_read_and_its_context_is_freed() {
     assert!(kept <= ZSTD_CONTEXT_BYTES_KEPT, "{kept}");
     let too_large = zstd_with_a_window_of(28, text.as_bytes());
     let error = decompress(Codec::Zstd, &too_large, text.len()).unwrap_err();
-    assert!(matches!(error, RecordError::Compression(_)), "{error}");
+    assert_matches!(error, RecordError::Compression(_), "{error}");
 }
 
 #[test]
@@ -153,13 +155,10 @@ fn decompression_stops_at_the_limit() {
                 }
             }
         });
-        assert!(
-            matches!(error, Err(RecordError::Expands { .. })),
-            "{codec:?}"
-        );
+        assert_matches!(error, Err(RecordError::Expands { .. }), "{codec:?}");
         if codec != Codec::None {
             let error = decompress(codec, &bomb, 1_000_000).unwrap_err();
-            assert!(matches!(error, RecordError::Expands { .. }), "{codec:?}");
+            assert_matches!(error, RecordError::Expands { .. }, "{codec:?}");
         }
     }
 }

@@ -1,5 +1,7 @@
 //! Batches that are refused, and with which error.
 
+use std::assert_matches;
+
 use super::*;
 use klamm_model::ErrorCode;
 
@@ -12,7 +14,7 @@ fn no_more_is_decompressed_than_the_budget_allows() {
         let mut budget = 1000;
         for _ in 0..2 {
             let valid = checked(&good, &mut budget);
-            assert!(matches!(valid, Ok(Checked::Valid(_))), "{codec:?}");
+            assert_matches!(valid, Ok(Checked::Valid(_)), "{codec:?}");
         }
         assert!((1..400).contains(&budget), "{codec:?}: {budget}");
         let Ok(Checked::Unread(unread)) = checked(&good, &mut budget) else {
@@ -28,7 +30,7 @@ fn no_more_is_decompressed_than_the_budget_allows() {
         assert_eq!(unread.check().unwrap_err(), refused(invalid), "{codec:?}");
     }
     let uncompressed = checked(&batch(Codec::None), &mut 0);
-    assert!(matches!(uncompressed, Ok(Checked::Valid(_))));
+    assert_matches!(uncompressed, Ok(Checked::Valid(_)));
     let wrong_count = changed(57, &2i32.to_be_bytes());
     assert!(
         checked(&wrong_count, &mut 1000).is_err(),

@@ -1,5 +1,7 @@
 //! Tests of `producer_state`.
 
+use std::assert_matches;
+
 use super::*;
 use klamm_model::LeaderEpoch;
 use klamm_record::Attributes;
@@ -37,14 +39,14 @@ fn a_batch_that_was_sent_twice_is_answered_with_its_first_offset() {
     assert_eq!(again.base_offset, Offset(20));
     assert_eq!(again.next_offset, Offset(30));
     // The first of six batches isn't remembered. It is refused, but never stored again.
-    assert!(matches!(
+    assert_matches!(
         state.check(&batch(7, 0, 0, 10)),
         Err(AppendError::OutOfOrderSequence {
             expected: 60,
             got: 0,
             ..
         })
-    ));
+    );
 }
 
 #[test]
@@ -52,14 +54,14 @@ fn a_gap_is_refused_and_a_stale_epoch_is_fenced() {
     let mut state = ProducerState::default();
     append(&mut state, &batch(7, 3, 0, 5), 0);
     assert!(state.check(&batch(7, 3, 6, 1)).is_err());
-    assert!(matches!(
+    assert_matches!(
         state.check(&batch(7, 2, 5, 1)),
         Err(AppendError::InvalidProducerEpoch {
             current: 3,
             got: 2,
             ..
         })
-    ));
+    );
     // A new epoch starts with sequence 0.
     assert!(state.check(&batch(7, 4, 5, 1)).is_err());
     append(&mut state, &batch(7, 4, 0, 1), 5);
@@ -69,10 +71,10 @@ fn a_gap_is_refused_and_a_stale_epoch_is_fenced() {
 fn an_unknown_producer_begins_at_any_sequence_and_goes_on_from_there() {
     let mut state = ProducerState::default();
     append(&mut state, &batch(9, 1, 777, 3), 0);
-    assert!(matches!(
+    assert_matches!(
         state.check(&batch(9, 1, 0, 3)),
         Err(AppendError::OutOfOrderSequence { expected: 780, .. })
-    ));
+    );
     append(&mut state, &batch(9, 1, 780, 1), 3);
     let again = state.check(&batch(9, 1, 777, 3)).unwrap();
     assert_eq!(again.unwrap().base_offset, Offset(0));

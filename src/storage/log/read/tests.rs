@@ -1,5 +1,6 @@
 //! Tests of `read`.
 
+use std::assert_matches;
 use std::path::Path;
 
 use super::super::tests::{DIR, append, batch, config, open, sync};
@@ -36,10 +37,7 @@ fn a_read_returns_intact_batches_and_fails_only_at_the_damage() {
             for from in [damaged_at, damaged_at + (RECORDS - 1)] {
                 for max_bytes in [1, 1 << 20] {
                     let error = read(from, max_bytes).unwrap_err();
-                    assert!(
-                        matches!(error, LogError::Corrupt { .. }),
-                        "bit {bit}: {error}"
-                    );
+                    assert_matches!(error, LogError::Corrupt { .. }, "bit {bit}: {error}");
                 }
             }
             fs.flip_bit(&file, position, (bit % 8) as u8);

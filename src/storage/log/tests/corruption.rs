@@ -1,5 +1,6 @@
 //! Damage to synced records is reported with its place, and nothing is cut.
 
+use std::assert_matches;
 use std::ops::ControlFlow;
 
 use super::*;
@@ -55,13 +56,13 @@ fn a_hole_below_the_synced_point_keeps_the_log_from_opening_and_nothing_is_cut()
         .set_len(log.active.size - 1)
         .unwrap();
     let error = open(&fs, config()).unwrap_err();
-    assert!(
-        matches!(&error, LogError::Corrupt { file, .. } if *file == last),
+    assert_matches!(
+        &error, LogError::Corrupt { file, .. } if *file == last,
         "{error}"
     );
     fs.remove(&segment_path(Path::new(DIR), Offset(0), LOG_SUFFIX))
         .unwrap();
-    assert!(matches!(open(&fs, config()), Err(LogError::Corrupt { .. })));
+    assert_matches!(open(&fs, config()), Err(LogError::Corrupt { .. }));
     assert!(before - fs.used_bytes() <= 17 << 10);
 }
 

@@ -1,5 +1,7 @@
 //! The log's directory and the marker file that shows whether it existed before.
 
+use std::assert_matches;
+
 use super::*;
 
 #[test]
@@ -26,7 +28,7 @@ fn a_log_whose_directory_is_missing_is_not_created_again() {
     drop(log);
     fs.remove_dir_all(Path::new(DIR)).unwrap();
     let error = open(&fs, config()).unwrap_err();
-    assert!(matches!(error, LogError::DirMissing { .. }), "{error}");
+    assert_matches!(error, LogError::DirMissing { .. }, "{error}");
     assert!(error.to_string().contains(DIR), "{error}");
     assert!(!fs.is_dir(Path::new(DIR)).unwrap(), "it was made");
     // Empty, it is no better.

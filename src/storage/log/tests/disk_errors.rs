@@ -1,5 +1,7 @@
 //! Writes and syncs that fail: because of the disk, or without space or file descriptors.
 
+use std::assert_matches;
+
 use super::*;
 use crate::fs::is_failed_sync;
 use crate::log::index::{Entry, OffsetEntry};
@@ -81,7 +83,7 @@ fn the_second_batch_of_a_producer_is_refused_until_its_first_is_appended() {
         [0, 1].map(|sequence| batch_at(NOW, 1, 10, stamp(7, sequence), Codec::None));
     fs.limit_capacity(Some(fs.used_bytes()));
     let refused = log.append(std::slice::from_ref(&first), EPOCH, NOW);
-    assert!(matches!(refused, Err(LogError::Storage { .. })));
+    assert_matches!(refused, Err(LogError::Storage { .. }));
     fs.limit_capacity(None);
     let too_soon = log
         .append(std::slice::from_ref(&second), EPOCH, NOW)

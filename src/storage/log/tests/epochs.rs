@@ -1,5 +1,7 @@
 //! Leader epochs.
 
+use std::assert_matches;
+
 use super::*;
 
 #[test]
@@ -31,9 +33,6 @@ fn a_leader_of_an_epoch_that_has_ended_is_refused() {
     let mut log = open(&fs, config()).unwrap();
     log.append(&[batch(1, 10)], LeaderEpoch(4), NOW).unwrap();
     let refused = log.append(&[batch(1, 10)], LeaderEpoch(3), NOW).unwrap();
-    assert!(matches!(
-        refused[0],
-        Err(AppendError::FencedLeaderEpoch { .. })
-    ));
+    assert_matches!(refused[0], Err(AppendError::FencedLeaderEpoch { .. }));
     assert_eq!(log.end_offset(), Offset(1));
 }

@@ -1,5 +1,7 @@
 //! Appends to a full or failing disk: all of an append or nothing.
 
+use std::assert_matches;
+
 use super::*;
 
 #[test]
@@ -15,7 +17,7 @@ fn a_full_disk_refuses_the_append_and_works_again_when_there_is_space() {
         let error = log
             .append(std::slice::from_ref(&producer), EPOCH, NOW)
             .unwrap_err();
-        assert!(matches!(error, LogError::Storage { .. }), "{error}");
+        assert_matches!(error, LogError::Storage { .. }, "{error}");
         assert!(error.to_string().contains(".log"), "{error}");
         assert_eq!(log.end_offset(), end);
         assert_eq!(read_all_from(&log, Offset(0)).unwrap(), all);
@@ -40,7 +42,7 @@ fn an_append_that_fills_the_disk_in_its_next_segment_is_taken_back_as_a_whole() 
     let batches: Vec<Batch> = (0..12).map(|_| batch(2, 2_000)).collect();
     fs.limit_capacity(Some(fs.used_bytes() + 20_000));
     let error = log.append(&batches, EPOCH, NOW).unwrap_err();
-    assert!(matches!(error, LogError::Storage { .. }), "{error}");
+    assert_matches!(error, LogError::Storage { .. }, "{error}");
     assert_eq!(log.end_offset(), end);
     assert_eq!(read_all_from(&log, Offset(0)).unwrap(), all);
     fs.limit_capacity(None);

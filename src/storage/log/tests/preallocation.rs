@@ -1,5 +1,6 @@
 //! Zeros that are written ahead of small batches. They are not taken for batches, and no batch behind them comes back.
 
+use std::assert_matches;
 use std::io::IoSlice;
 use std::ops::ControlFlow;
 
@@ -130,7 +131,7 @@ fn zeros_where_synced_batches_were_are_corruption() {
     file.write_vectored_at(&[IoSlice::new(&[0; 200])], from)
         .unwrap();
     let error = open(&fs.restart(), config()).unwrap_err();
-    assert!(matches!(error, LogError::Corrupt { .. }), "{error}");
+    assert_matches!(error, LogError::Corrupt { .. }, "{error}");
 }
 
 /// A power loss may have put a later batch on disk and not the one before it. When what is appended next
@@ -171,7 +172,7 @@ fn where_the_disk_has_no_room_for_zeros_batches_go_on_as_long_as_there_is_room_f
     assert_eq!(zeros_ahead(&fs, &log), 0);
     let large = batch(1, 2_000);
     let error = log.append(&[large], LeaderEpoch(0), NOW).unwrap_err();
-    assert!(matches!(error, LogError::Storage { .. }), "{error}");
+    assert_matches!(error, LogError::Storage { .. }, "{error}");
     all.extend(append_one(&mut log, &one));
     assert_eq!(read_all_from(&log, Offset(0)).unwrap(), all);
 }

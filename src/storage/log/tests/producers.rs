@@ -1,5 +1,7 @@
 //! Idempotent producers: duplicates, and when the log forgets a producer.
 
+use std::assert_matches;
+
 use super::*;
 
 #[test]
@@ -20,7 +22,7 @@ fn duplicates_are_answered_with_their_first_offset_also_after_a_restart() {
         );
         for refused in &again[1..] {
             let refused = refused.as_ref().unwrap_err();
-            assert!(matches!(refused, AppendError::OutOfOrderSequence { .. }));
+            assert_matches!(refused, AppendError::OutOfOrderSequence { .. });
         }
         assert_eq!(log.end_offset(), end);
         if restart == 0 {

@@ -1,5 +1,7 @@
 //! Reading: the bytes that were appended, in whole batches and within limits.
 
+use std::assert_matches;
+
 use bytes::Bytes;
 
 use super::*;
@@ -65,7 +67,7 @@ fn a_read_holds_whole_batches_within_its_limits() {
     assert_eq!(read(0, 100, 10, FirstBatch::IfFits).0, 0);
     assert_eq!(read(100, 100, 10, FirstBatch::Always).0, 0);
     let beyond = log.plan_read(Offset(101), Offset(200), 10, FirstBatch::Always);
-    assert!(matches!(beyond, Err(LogError::OffsetOutOfRange { .. })));
+    assert_matches!(beyond, Err(LogError::OffsetOutOfRange { .. }));
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Replicas that repair each other by their files.
 
+use std::assert_matches;
 use std::ops::{ControlFlow, Range};
 
 use super::*;
@@ -152,10 +153,7 @@ fn damage_above_the_recovery_point_is_repaired_instead_of_cut() {
     let with_falling_epoch = fs.restart();
     with_falling_epoch.flip_bit(&log.active.path, 15, 0);
     for (case, fs) in flips.chain([with_hole, with_falling_epoch]).enumerate() {
-        assert!(
-            matches!(reopen(&fs), Err(LogError::Corrupt { .. })),
-            "{case}"
-        );
+        assert_matches!(reopen(&fs), Err(LogError::Corrupt { .. }), "{case}");
         assert!(
             repair(&fs, std::slice::from_ref(&source)).unwrap(),
             "{case}"
@@ -180,7 +178,7 @@ fn a_lost_first_segment_is_noticed_and_repaired_without_the_checkpoint() {
             fs.remove(&Path::new(DIR).join(name)).unwrap();
         }
         let alone = open(&fs.restart(), config()).map(drop);
-        assert!(matches!(alone, Err(LogError::Corrupt { .. })), "{start}");
+        assert_matches!(alone, Err(LogError::Corrupt { .. }), "{start}");
         assert!(reopen(&fs).is_err(), "{start}");
         assert!(repair(&fs, &[source]).unwrap(), "{start}");
         assert!(reopen(&fs).unwrap() == all, "{start}");

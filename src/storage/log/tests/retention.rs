@@ -1,5 +1,7 @@
 //! Deleted records, retention and rolling.
 
+use std::assert_matches;
+
 use super::*;
 use crate::fs::{Damage, Random};
 
@@ -19,7 +21,7 @@ fn deleted_records_are_gone_for_good_and_their_segments_too() {
     let removed = log.delete_records_before(middle).unwrap();
     assert_eq!(log.start_offset(), middle);
     let below = log.plan_read(Offset(0), middle, 10, FirstBatch::Always);
-    assert!(matches!(below, Err(LogError::OffsetOutOfRange { .. })));
+    assert_matches!(below, Err(LogError::OffsetOutOfRange { .. }));
     removed.run().unwrap();
     assert!(segments(&fs).len() < count);
     let mut log = open(&fs.crash(), config()).unwrap();

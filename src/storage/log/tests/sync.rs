@@ -1,5 +1,7 @@
 //! Which records a sync covers, and the jobs that write to disk.
 
+use std::assert_matches;
+
 use super::*;
 
 #[test]
@@ -98,5 +100,5 @@ fn a_segment_that_was_replaced_before_it_was_sealed_fails_the_log() {
     std::fs::copy(&log.active.path, &copy).unwrap();
     std::fs::rename(&copy, &log.active.path).unwrap();
     log.roll(NOW).unwrap();
-    assert!(matches!(log.check_in_place(), Err(LogError::Failed(_))));
+    assert_matches!(log.check_in_place(), Err(LogError::Failed(_)));
 }

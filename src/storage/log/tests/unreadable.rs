@@ -1,5 +1,7 @@
 //! Blocks that the disk can't read (EIO).
 
+use std::assert_matches;
+
 use super::repair::{files, reopen, repair, survey};
 use super::*;
 
@@ -36,7 +38,7 @@ fn an_unreadable_end_is_no_torn_write() {
     let (fs, log, _) = replica(20);
     fs.fail_reads_at(&log.active.path, log.active.size - 1);
     assert!(reopen(&fs).unwrap_err().is_damage());
-    assert!(matches!(&survey(&files(&fs)).gaps[..], [gap] if !gap.may_be_torn));
+    assert_matches!(&survey(&files(&fs)).gaps[..], [gap] if !gap.may_be_torn);
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! Closing a leader that has other work to do.
 
+use std::assert_matches;
+
 use tokio::sync::Notify;
 
 use super::*;
@@ -49,7 +51,7 @@ async fn a_batch_that_is_confirmed_just_as_the_leader_closes_does_not_crash_it()
     let closed = async {
         coordinator.asked.notified().await;
         // This makes the confirmation the future that actix polls first.
-        assert!(matches!(leader.fall_asleep().await, Ok(None)));
+        assert_matches!(leader.fall_asleep().await, Ok(None));
         // The leader runs on this thread, so it finds both events at once.
         coordinator.confirms.notify_one();
         leader.clone().close(Closing::Keep).await

@@ -157,6 +157,8 @@ fn retry_after(response: &Response<Bytes>, now: SystemTime) -> Option<Duration> 
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::Outcome::*;
     use super::*;
     use crate::http::tests::settings;
@@ -192,10 +194,10 @@ mod tests {
         for (status, outcome) in cases {
             assert_eq!(judge("", status, "", 10), outcome, "{status}");
         }
-        assert!(matches!(
+        assert_matches!(
             judge("retry.on.status.codes=400-", 400, "", 9),
             RetryAfter(_)
-        ));
+        );
         assert_eq!(judge("retry.on.status.codes=400-", 400, "", 10), Refused);
         assert_eq!(
             judge("retry.on.status.codes=502-504", 500, "", 0),
@@ -206,7 +208,7 @@ mod tests {
     #[test]
     fn a_conflict_with_an_earlier_attempt_is_retried() {
         assert_eq!(judge("", 409, "", 0), Refused);
-        assert!(matches!(judge("", 409, "", 1), RetryAfter(_)));
+        assert_matches!(judge("", 409, "", 1), RetryAfter(_));
         assert_eq!(judge("", 409, "", 10), Refused);
         assert_eq!(judge("refuse.on.status.codes=409", 409, "", 1), Refused);
     }
@@ -216,10 +218,7 @@ mod tests {
         for (retries, seconds) in [(0, 3), (1, 6), (4, 48), (5, 60), (1000, 60)] {
             let least = Duration::from_secs(seconds);
             let outcome = judge("max.retries=5000", 503, "", retries);
-            assert!(
-                matches!(outcome, RetryAfter(pause) if (least..least * 5 / 4).contains(&pause)),
-                "{outcome:?}"
-            );
+            assert_matches!(outcome, RetryAfter(pause) if (least..least * 5 / 4).contains(&pause));
         }
     }
 

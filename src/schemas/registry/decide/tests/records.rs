@@ -1,5 +1,7 @@
 //! Records of other registries, old and new ones.
 
+use std::assert_matches;
+
 use super::Topic;
 use crate::{Record, RecordError, Registry};
 
@@ -126,9 +128,9 @@ fn unusable_records_are_skipped() {
         assert!(result.starts_with(expected), "{result}");
     }
     let deep = "[".repeat(10_000);
-    assert!(matches!(
+    assert_matches!(
         registry.replay(99, deep.as_bytes(), None),
         Err(RecordError::Unreadable { part: "key", .. })
-    ));
+    );
     assert_eq!(registry.next_offset(), 100);
 }

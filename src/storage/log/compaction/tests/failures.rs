@@ -1,5 +1,7 @@
 //! Disk errors, power loss, kills and corrupt batches during a compaction.
 
+use std::assert_matches;
+
 use super::*;
 
 /// The disk fails once at each step: nothing is lost, and the next compaction does the work.
@@ -109,8 +111,8 @@ fn a_corrupt_batch_ends_a_compaction_and_stays_where_it_is() {
     let path = segment_path(Path::new(DIR), log.sealed[1].base, LOG_SUFFIX);
     world.fs.flip_bit(&path, 500, 3);
     let error = compact_at(&mut log, NOW, MAP_BYTES).unwrap_err();
-    assert!(
-        matches!(&error, LogError::Corrupt { file, .. } if *file == path),
+    assert_matches!(
+        &error, LogError::Corrupt { file, .. } if *file == path,
         "{error}"
     );
     assert!(!names(&world.fs).iter().any(|name| name.contains("tmp")));

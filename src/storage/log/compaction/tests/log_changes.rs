@@ -1,5 +1,7 @@
 //! A log that is cut, closed or begun anew while it is compacted.
 
+use std::assert_matches;
+
 use super::*;
 use crate::log::reset::begin_reset;
 
@@ -39,11 +41,11 @@ fn a_log_that_is_closed_or_cut_is_not_compacted_any_further() {
         removed.run().unwrap();
         log.replace(replacement)
     });
-    assert!(matches!(result, Err(LogError::Superseded)), "{result:?}");
+    assert_matches!(result, Err(LogError::Superseded));
     world.check(&log, "cut");
     log.close().unwrap();
     let result = closed.run(|_| panic!("nobody wants it"));
-    assert!(matches!(result, Err(LogError::Superseded)), "{result:?}");
+    assert_matches!(result, Err(LogError::Superseded));
     assert!(!names(&world.fs).iter().any(|name| name.contains("tmp")));
 }
 
@@ -68,7 +70,7 @@ fn a_compaction_does_not_touch_the_new_log_after_a_reset() {
         }
         Ok(replaced)
     });
-    assert!(matches!(ended, Err(LogError::Superseded)), "{ended:?}");
+    assert_matches!(ended, Err(LogError::Superseded));
     written.model.clear();
     written.sequence = 0;
     written.durable = begun_at.unwrap();
@@ -104,7 +106,7 @@ fn a_compaction_ends_when_the_log_is_truncated_below_what_it_has_read() {
         log.truncate_to(Offset(2))?;
         log.replace(replacement)
     });
-    assert!(matches!(result, Err(LogError::Superseded)), "{result:?}");
+    assert_matches!(result, Err(LogError::Superseded));
     let after = read_all_from(&log, Offset(0)).unwrap();
     assert_eq!(after, before[..after.len()]);
     assert_eq!(log.end_offset(), Offset(2));
@@ -123,5 +125,5 @@ fn a_log_can_be_opened_again_while_its_compaction_waits_for_a_cleaner() {
     drop(log);
     assert_eq!(Arc::strong_count(&in_use), 1);
     let result = compaction.run(|_| panic!("the log is closed"));
-    assert!(matches!(result, Err(LogError::Superseded)), "{result:?}");
+    assert_matches!(result, Err(LogError::Superseded));
 }

@@ -1,5 +1,7 @@
 //! Fenced members, coordinators that move, and other errors.
 
+use std::assert_matches;
+
 use super::*;
 
 #[test]
@@ -108,8 +110,8 @@ fn a_static_member_does_not_leave_and_fails_when_it_is_fenced() {
     harness.heartbeat(ErrorCode::FencedInstanceId);
     let events = events(harness.advance());
     assert_eq!(events[0], Event::Lost(parts(&[0])));
-    assert!(matches!(&events[1], Event::Failed(error)
-        if error.code() == Some(ErrorCode::FencedInstanceId)));
+    assert_matches!(&events[1], Event::Failed(error)
+        if error.code() == Some(ErrorCode::FencedInstanceId));
     assert!(harness.member.is_ended());
     harness.advance_time(Duration::from_secs(1000));
     assert_eq!(harness.advance(), []);
@@ -146,10 +148,7 @@ fn permanent_errors_are_reported_at_once_and_retriable_ones_after_a_timeout() {
     harness
         .member
         .on_join_response(harness.now, harness.request_id(), Ok(full));
-    assert!(matches!(
-        harness.only_effect(),
-        Effect::Notify(Event::Failed(_))
-    ));
+    assert_matches!(harness.only_effect(), Effect::Notify(Event::Failed(_)));
     assert!(harness.member.is_ended());
 
     let mut harness = Harness::new();

@@ -1,5 +1,7 @@
 //! The steps of a membership, without a coordinator.
 
+use std::assert_matches;
+
 use super::*;
 use klamm_model::{ErrorCode, Offset};
 use klamm_protocol::join_group::Response as Joined;
@@ -99,7 +101,7 @@ impl Harness {
         self.member
             .on_join_response(self.now, request_id, Ok(joined(generation)));
         let effect = self.only_effect();
-        assert!(matches!(effect, Effect::Sync { .. }), "{effect:?}");
+        assert_matches!(effect, Effect::Sync { .. });
     }
 
     fn answer_sync(&mut self, numbers: &[i32]) {

@@ -1,5 +1,6 @@
 //! Joining, rebalances and leaving.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 
 use super::*;
@@ -89,12 +90,12 @@ fn a_cooperative_member_rejoins_after_it_has_revoked_partitions() {
     let revoked = Event::Revoked(request_id, parts(&[1, 2]));
     assert_eq!(events(effects), [harness.joined_event(), revoked]);
     harness.answer_offsets();
-    assert!(
-        matches!(harness.only_effect(), Effect::Notify(Event::Assigned(new)) if new.len() == 1)
+    assert_matches!(
+        harness.only_effect(), Effect::Notify(Event::Assigned(new)) if new.len() == 1
     );
     // Heartbeats continue while the application gives up its partitions.
     harness.advance_time(Duration::from_secs(1));
-    assert!(matches!(harness.only_effect(), Effect::Heartbeat(_)));
+    assert_matches!(harness.only_effect(), Effect::Heartbeat(_));
     harness.rebalance();
     assert_eq!(harness.advance(), [], "not before it is given up");
     harness.member.revocation_done(request_id - 1);
@@ -114,7 +115,7 @@ fn an_eager_member_revokes_everything_before_it_joins() {
     let revoked = Event::Revoked(harness.request_id() + 1, parts(&[0, 1]));
     assert_eq!(harness.only_effect(), Effect::Notify(revoked));
     harness.advance_time(Duration::from_secs(1));
-    assert!(matches!(harness.only_effect(), Effect::Heartbeat(_)));
+    assert_matches!(harness.only_effect(), Effect::Heartbeat(_));
     harness.rebalance();
     harness.member.revocation_done(harness.request_id());
     harness.expect_join(&[]);
@@ -122,8 +123,8 @@ fn an_eager_member_revokes_everything_before_it_joins() {
     harness.answer_sync(&[1]);
     harness.advance();
     harness.answer_offsets();
-    assert!(
-        matches!(harness.only_effect(), Effect::Notify(Event::Assigned(new)) if new.len() == 1)
+    assert_matches!(
+        harness.only_effect(), Effect::Notify(Event::Assigned(new)) if new.len() == 1
     );
 }
 
@@ -172,7 +173,7 @@ fn repeated_rebalances_are_no_error() {
     let start = harness.now;
     while harness.now < start + 2 * ConsumerConfig::default().retry_timeout {
         let effect = harness.only_effect();
-        assert!(matches!(effect, Effect::Join { .. }), "{effect:?}");
+        assert_matches!(effect, Effect::Join { .. });
         harness.answer_join(1);
         // The coordinator has removed the member meanwhile.
         let gone = Ok(Err(ErrorCode::UnknownMemberId));
