@@ -26,7 +26,7 @@ advisories:
 # Pins the dependencies of the Python packages in each requirements.in, in the requirements.txt beside it; needs uv
 lock-python *ARGS:
     for file in $(git ls-files '*/requirements.in'); do \
-        uv pip compile --quiet --universal --python-version 3.11 --no-annotate --custom-compile-command 'just lock-python' \
+        uv pip compile --quiet --universal --python-version 3.15 --no-annotate --custom-compile-command 'just lock-python' \
             {{ARGS}} "$file" --output-file "${file%.in}.txt" || exit; \
     done
 

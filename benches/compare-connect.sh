@@ -5,7 +5,7 @@
 #   benches/compare-connect.sh
 #   KLAMM_COMPARE_SCALE=0.3 KLAMM_COMPARE_ROUNDS=1 benches/compare-connect.sh      a shorter run
 #
-# It needs a JDK 17, Maven and Debian's PostgreSQL, and has the variables of compare-transactions.sh. The systems are
+# It needs a JDK 25, Maven and Debian's PostgreSQL, and has the variables of compare-transactions.sh. The systems are
 # klamm and java-connect.
 # shellcheck disable=SC2034 # side-by-side.sh reads these variables.
 set -euo pipefail

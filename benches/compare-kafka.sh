@@ -5,7 +5,7 @@
 #   benches/compare-kafka.sh                                                     about an hour, and 15 GB of disk
 #   KLAMM_COMPARE_SCALE=0.2 KLAMM_COMPARE_LOADS=bulk_1k benches/compare-kafka.sh a few minutes
 #
-# It needs Java 17 and Maven, which brings Kafka to the user's cache directory, and what the tests need.
+# It needs Java 25 and Maven, which brings Kafka to the user's cache directory, and what the tests need.
 # Kafka has its scripts' JVM options and the defaults of its config, in KRaft mode.
 #
 #   KLAMM_COMPARE_NODES    1, or 3 for a cluster, whose topics have three replicas, of which two must be in sync

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Many partitions on Klamm and on Apache Kafka, one after the other, with librdkafka (benches/partition_load.py). It prints
-# a table in Markdown; what it does meanwhile goes to stderr. It needs a JDK 17, Maven and Python.
+# a table in Markdown; what it does meanwhile goes to stderr. It needs a JDK 25, Maven and Python.
 #
 #   benches/compare-partitions.sh [idle] [written] [failover] [join]      these stages, or all
 #

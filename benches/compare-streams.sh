@@ -5,7 +5,7 @@
 #   benches/compare-streams.sh
 #   KLAMM_COMPARE_SCALE=0.3 KLAMM_COMPARE_ROUNDS=1 benches/compare-streams.sh      a shorter run
 #
-# It needs a JDK 17 and Maven, and has the variables of compare-transactions.sh. The systems are klamm and java-streams.
+# It needs a JDK 25 and Maven, and has the variables of compare-transactions.sh. The systems are klamm and java-streams.
 # KLAMM_STREAM_JOBS names a build of benches/stream-jobs instead of a new one.
 # shellcheck disable=SC2034 # side-by-side.sh reads these variables.
 set -euo pipefail

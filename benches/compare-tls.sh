@@ -4,7 +4,7 @@
 #
 #   benches/compare-tls.sh
 #
-# It needs Java 17, Maven and openssl, and takes the variables of compare-transactions.sh.
+# It needs Java 25, Maven and openssl, and takes the variables of compare-transactions.sh.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 kafka_pom=benches/pom.xml

@@ -5,7 +5,7 @@
 #   benches/compare-transactions.sh
 #   KLAMM_COMPARE_SCALE=0.3 KLAMM_COMPARE_ROUNDS=2 benches/compare-transactions.sh      a shorter run
 #
-# It needs a JDK 17 and Maven, which brings Kafka to the user's cache directory.
+# It needs a JDK 25 and Maven, which brings Kafka to the user's cache directory.
 #
 #   KLAMM_BINARY           Klamm's binary, instead of a new release build
 #   KLAMM_COMPARE_SCALE    a factor for the counts of records and kills, and for durations

@@ -4,8 +4,6 @@
 packaging/licenses.py TARGET PACKAGE…
 """
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

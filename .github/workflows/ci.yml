@@ -18,7 +18,7 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 env:
-  RUSTUP_TOOLCHAIN: 1.95.0
+  RUSTUP_TOOLCHAIN: 1.100.1
 
 jobs:
   checks:
@@ -47,7 +47,18 @@ jobs:
       - uses: actions/setup-python@v6
         id: python
         with:
-          python-version: "3.11"
+          python-version-file: .python-version
+      - uses: actions/setup-node@v6
+        with:
+          node-version-file: tests/console/package.json
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: tests/kafka/libraries/go.mod
+          cache: false
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
       - uses: mamba-org/setup-micromamba@v2
       - name: Cache the compiled dependencies
         uses: Swatinem/rust-cache@v2

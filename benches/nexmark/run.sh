@@ -5,7 +5,7 @@
 #   benches/nexmark/run.sh [QUERY…]      by default all, on a million bids; KLAMM_COMPARE_SCALE=0.1 for fewer
 #
 # KLAMM_BINARY and KLAMM_SQL name builds instead of new ones, and KLAMM_COMPARE_DIR the directory for the data.
-# It needs a JDK 17 and Maven.
+# It needs a JDK 25 and Maven.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 # shellcheck source=benches/side-by-side.sh

@@ -3,7 +3,7 @@
 #
 #   benches/queues/run.sh [STAGE…]      which of: loads failover delays backlog worker
 #
-# It needs Linux, a JDK 17 and Maven, and has the variables of compare-transactions.sh.
+# It needs Linux, a JDK 25 and Maven, and has the variables of compare-transactions.sh.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 # shellcheck source=benches/generator.sh

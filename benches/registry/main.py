@@ -3,7 +3,7 @@
 
     benches/registry/main.py [compare] [restart] [metrics] [validation]      by default all of them
 
-It prints tables in Markdown, and its progress to stderr. It needs Linux, and for Apicurio Java 17 and Maven.
+It prints tables in Markdown, and its progress to stderr. It needs Linux, and for Apicurio Java 25 and Maven.
 
     KLAMM_BINARY         the broker; by default a new release build
     KLAMM_COMPARE_SCALE  a factor for the counts of schemas, partitions and records

@@ -2,7 +2,7 @@
 # How long a test waits for `klamm dev` and for Apache Kafka: from their start until a group has read a first record.
 # It prints a table in Markdown.
 #
-# It needs Linux, Python, a JDK 17 and Maven. KLAMM_BINARY and KLAMM_COMPARE_ROUNDS are as in compare-kafka.sh.
+# It needs Linux, Python, a JDK 25 and Maven. KLAMM_BINARY and KLAMM_COMPARE_ROUNDS are as in compare-kafka.sh.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 kafka_pom=benches/pom.xml

@@ -2,7 +2,7 @@
 """A small Klamm client, written from docs/reference/protocol.md alone.
 
 It creates a topic, produces records into it and consumes them again, and needs nothing but
-Python 3.8 and the package `msgpack`:
+Python 3.15 and the package `msgpack`:
 
     pip install msgpack
     python3 examples/python/klamm_example.py [HOST:PORT [TOPIC [RECORDS]]]

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests the console in headless Chromium, against real nodes. It needs Node.js 20.
+# Tests the console in headless Chromium, against real nodes. It needs Node.js 26.
 #
 #   tests/console/run.sh [PATTERN]             the tests whose names match, or all
 #   KLAMM_BINARY=FILE tests/console/run.sh     … with this binary, which needs the feature chaos, instead of a new build

@@ -7,8 +7,8 @@ target=${CARGO_TARGET_DIR:-target}
 kafka_pom=${kafka_pom:-tests/kafka/pom.xml}
 kafka_version=$(sed -n 's|.*<kafka.version>\(.*\)</kafka.version>.*|\1|p' "$kafka_pom")
 kafka_lib=$(cached "kafka-$kafka_version" "$kafka_pom")
-# Kafka's tools and broker need it.
-java_version_min=17
+# The tests' and benchmarks' own programs are written for it.
+java_version_min=25
 # How long a broker may take until it listens.
 start_seconds_max=60
 # Free ports are looked for from here on.
@@ -24,7 +24,7 @@ java_lacks() {
     else
         version=$(java -version 2>&1 | sed -n '1s/.*version "\([0-9]*\).*/\1/p')
         [ "${version:-0}" -lt "$java_version_min" ] || return 1
-        echo "java is of version ${version:-unknown}, and Kafka needs $java_version_min"
+        echo "java is of version ${version:-unknown}, and the tests need $java_version_min"
     fi
 }
 

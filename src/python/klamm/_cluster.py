@@ -1,7 +1,5 @@
 """A thin layer over `klamm dev`."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """The pytest plugin. Each test gets nodes of its own, so tests can run in any order and in parallel."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest
