@@ -165,6 +165,7 @@ generator=${KLAMM_KAFKA_LOAD:-$(cargo bench -p klamm-kafka-load --no-run 2>&1 | 
     say 'kafka_load could not be built: cargo bench -p klamm-kafka-load --no-run says why'
     exit 1
 }
+javac -Xlint:all,-path -Werror -cp "$kafka_lib/*" -d "$work/classes" benches/Traffic.java
 load_average=$(cut -d ' ' -f 1 /proc/loadavg) SECONDS=0 round=0
 for system in $systems; do
     start_system

@@ -1,7 +1,8 @@
 # The loads of compare-kafka.sh, which sources this file. Each is a function that has the systems take turns, and writes rows.
 # shellcheck shell=bash disable=SC2034,SC2154 # The two files share variables.
 
-all_loads='bulk_100 bulk_1k bulk_16k small_batches used_memory java_1k single tailing latency_curve keyed mixed'
+all_loads='bulk_100 bulk_1k bulk_16k small_batches used_memory replays java_1k java_traffic single both_sync catching_up'
+all_loads+=' tailing latency_curve keyed mixed'
 
 partitions=6
 bulk_bytes=4096000000
@@ -14,6 +15,10 @@ keyed_half_rate_seconds=50
 single_warm_up_seconds=60
 load_seconds_max=300
 replay_mb_s=50
+# As fast as leaves the writers a core.
+catch_up_mb_s=200
+java_partitions=100
+java_records_s=5000
 # In thousands of records per second.
 curve_rates='10 25 50 100 150'
 # A consumer whose queue is full asks for nothing for a while, by default for a second: that would be
@@ -50,14 +55,35 @@ used_memory() {
     [[ -n ${is_warm_up:-} && $loads != used_memory ]] || in_turns bulk '1 KiB, recently used memory' 1024 $((bulk_bytes / 2))
 }
 
+# Three passes of one consumer over the same records, and then ten consumers together.
+replays() {
+    in_turns replay_again_and_again
+}
+
 # Starting Java's tools takes longer than a load of the warm-up.
 java_1k() {
     [[ -n ${is_warm_up:-} && $loads != java_1k ]] || in_turns bulk_by_java
 }
 
+java_traffic() {
+    in_turns traffic_by_java
+}
+
 single() {
     [ -z "${is_warm_up:-}" ] || local load_seconds=$single_warm_up_seconds
     in_turns single_records
+}
+
+# The comparison at equal safety: Kafka too syncs before it acknowledges.
+both_sync() {
+    new_topic_name
+    in_turns librdkafka create --topic "$topic" --config flush.messages=1
+    in_turns small_writes 'one record a request, 1,000/s, both sync' --topic "$topic" --rate 1000
+    in_turns librdkafka delete --topic "$topic"
+}
+
+catching_up() {
+    in_turns writes_beside_a_replay
 }
 
 tailing() {
@@ -99,13 +125,17 @@ mixed() {
 }
 
 create_lasting_topics() {
-    # The replay has to last for the warm-up too, and reads ahead.
-    local megabytes=$((($(scaled $load_seconds) + 4) * replay_mb_s))
     librdkafka create --topic single
     [[ $loads =~ keyed|mixed ]] || return 0
     librdkafka create --topic keyed --partitions 300
-    librdkafka create --topic old --partitions $partitions
-    librdkafka produce --topic old --size 10000 --records $((megabytes * 100)) >/dev/null
+    create_backlog old $replay_mb_s
+}
+
+# create_backlog TOPIC MB_S: enough for one load that replays it at that rate, and reads ahead.
+create_backlog() {
+    local megabytes=$((($(scaled $load_seconds) + 4) * $2))
+    librdkafka create --topic "$1" --partitions $partitions
+    librdkafka produce --topic "$1" --size 10000 --records $((megabytes * 100)) >/dev/null
 }
 
 # bulk NAME SIZE BYTES [and_from_disk]: BYTES includes the replicas.
@@ -124,6 +154,30 @@ bulk() {
     librdkafka delete --topic "$topic"
 }
 
+replay_again_and_again() {
+    local records pass
+    records=$(scaled $((slow_bulk_bytes / 1024 / nodes)))
+    new_topic_name
+    local all=(--topic "$topic" --records "$records")
+    librdkafka create --topic "$topic" --partitions $partitions
+    librdkafka produce "${all[@]}" --size 1024 >/dev/null
+    for pass in first second third; do
+        throughput "replay 1 KiB, $pass pass" librdkafka consume "${all[@]}" --set $consumer_setting
+    done
+    throughput 'ten consumers replay 1 KiB together' librdkafka consume "${all[@]}" --set $consumer_setting --consumers 10
+    librdkafka delete --topic "$topic"
+}
+
+traffic_by_java() {
+    local label="Java, $java_partitions partitions, $java_records_s/s"
+    new_topic_name
+    librdkafka create --topic "$topic" --partitions $java_partitions
+    throughput "$label" java_client Traffic "$address" "$topic" $java_partitions \
+        "$(scaled $((3 * load_seconds * java_records_s)))" $java_records_s
+    latencies "$label: read" read_ p50 p99
+    librdkafka delete --topic "$topic"
+}
+
 bulk_by_java() {
     local records
     records=$(scaled $((slow_bulk_bytes / 1024 / nodes)))
@@ -136,11 +190,24 @@ bulk_by_java() {
 }
 
 single_records() {
-    local label='one record a request, 4,000/s'
-    throughput "$label" traffic --topic single --rate 4000 --set linger.ms=0 --set batch.num.messages=1
-    latencies "$label: acknowledged" '' p50 p99
+    small_writes 'one record a request, 4,000/s' --topic single --rate 4000
     measure librdkafka end-to-end --topic single --records "$(scaled 2000)" --set linger.ms=0
     latencies 'one record at a time: read' '' p50 p99
+}
+
+writes_beside_a_replay() {
+    new_topic_name
+    create_backlog "$topic" $catch_up_mb_s
+    small_writes 'small writes alone' --topic single --rate 1000
+    small_writes 'small writes beside a replay' --topic single --rate 1000 --replay "$topic" --replay-mb-s $catch_up_mb_s
+    row 'small writes beside a replay: replayed MB/s' "$(value replay_mb_s <<<"$measured")"
+    librdkafka delete --topic "$topic"
+}
+
+# small_writes LABEL OPTION…: one record a request.
+small_writes() {
+    throughput "$1" traffic "${@:2}" --set linger.ms=0 --set batch.num.messages=1
+    latencies "$1: acknowledged" '' p50 p99
 }
 
 # at_full_and_half_rate LABEL OPTION…: all systems get half of the slowest one's highest rate.
@@ -183,10 +250,14 @@ traffic() {
     librdkafka traffic --seconds "$(scaled $((load_seconds * 1000)))e-3" --set $consumer_setting "$@"
 }
 
+# java_client CLASS ARGUMENT…
+java_client() {
+    timeout $load_seconds_max java "${generator_heap[@]}" "${jvm_options[@]}" -cp "$work/classes:$kafka_lib/*" "$@"
+}
+
 # java_tool PATTERN CLASS OPTION…: prints as the other generator does. The pattern finds the rate in the tool's last line.
 java_tool() {
-    timeout $load_seconds_max java "${generator_heap[@]}" "${jvm_options[@]}" -cp "$kafka_lib/*" "org.apache.kafka.tools.$2" \
-        --bootstrap-server "$address" --topic "$topic" --num-records "$records" "${@:3}" |
+    java_client "org.apache.kafka.tools.$2" --bootstrap-server "$address" --topic "$topic" --num-records "$records" "${@:3}" |
         sed -n "\$s/$1.*/records=$records records_s=\1/p"
 }
 

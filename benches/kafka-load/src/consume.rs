@@ -9,6 +9,7 @@ use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer, ConsumerContext};
 use rdkafka::statistics::Statistics;
 use rdkafka::{ClientConfig, Offset, TopicPartitionList};
 
+use crate::parallel::in_parallel;
 use crate::report::{Threads, Waited, report};
 use crate::{Failure, TIMEOUT, Target};
 
@@ -115,18 +116,23 @@ pub fn next(consumer: &BaseConsumer<Requests>) -> Result<usize, Failure> {
     Err("no record came".into())
 }
 
-pub fn consume(target: &Target, topic: &str, records: u64) -> Result<(), Failure> {
+/// The rate is that of all consumers together.
+pub fn consume(target: &Target, topic: &str, records: u64, consumers: u64) -> Result<(), Failure> {
     let (begin, threads) = (Instant::now(), Threads::now());
     let mut client = target.client()?;
     client.set("statistics.interval.ms", STATISTICS_MS);
-    let consumer = consumer(client, topic, Offset::Beginning)?;
-    let size = next(&consumer)?;
-    for _ in 1..records {
-        next(&consumer)?;
-    }
+    let finished = in_parallel(0..consumers, |_| {
+        let consumer = consumer(client.clone(), topic, Offset::Beginning)?;
+        let size = next(&consumer)?;
+        for _ in 1..records {
+            next(&consumer)?;
+        }
+        // A thread's CPU time can't be read after it has ended.
+        Ok((consumer, size, threads.busiest()))
+    })?;
     let seconds = begin.elapsed().as_secs_f64();
-    let waiting = consumer.client().context().waiting();
-    let waited = Waited::ForAnswers(waiting);
-    report(records, size, seconds, threads.busiest(), waited);
+    let (consumer, size, busiest) = finished.first().ok_or("there is no consumer")?;
+    let waited = Waited::ForAnswers(consumer.client().context().waiting());
+    report(records * consumers, *size, seconds, *busiest, waited);
     Ok(())
 }

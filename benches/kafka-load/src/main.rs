@@ -8,6 +8,7 @@
 //! bottleneck too.
 
 mod consume;
+mod parallel;
 mod produce;
 mod report;
 mod traffic;
@@ -91,6 +92,9 @@ enum Command {
         topic: String,
         #[arg(long)]
         records: u64,
+        /// Each reads all records, and all begin together
+        #[arg(long, default_value_t = 1)]
+        consumers: u64,
     },
     /// One record at a time, from producer to consumer, and a fifth more before those that count
     EndToEnd {
@@ -155,7 +159,8 @@ fn main() -> Result<(), Failure> {
             target,
             topic,
             records,
-        }) => consume(&target, &topic, records)?,
+            consumers,
+        }) => consume(&target, &topic, records, consumers)?,
         Some(Command::EndToEnd {
             target,
             topic,

@@ -10,6 +10,7 @@ use rdkafka::producer::{BaseRecord, Producer, ThreadedProducer};
 use rdkafka::{Message, Offset};
 
 use crate::consume::{Requests, consumer, group_member, next};
+use crate::parallel::{in_parallel, outcome};
 use crate::produce::{
     Context, Deliveries, WARM_UP, WARM_UP_DIVISOR, payloads, producer, send, wait_until_due,
 };
@@ -180,19 +181,4 @@ impl Run<'_> {
         }
         Ok(megabytes / elapsed())
     }
-}
-
-/// With a thread for each item.
-fn in_parallel<Item: Send, T: Send>(
-    items: impl IntoIterator<Item = Item>,
-    work: impl Fn(Item) -> Result<T, Failure> + Sync,
-) -> Result<Vec<T>, Failure> {
-    thread::scope(|scope| {
-        let threads = Vec::from_iter(items.into_iter().map(|item| scope.spawn(|| work(item))));
-        threads.into_iter().map(outcome).collect()
-    })
-}
-
-fn outcome<T>(thread: thread::ScopedJoinHandle<'_, Result<T, Failure>>) -> Result<T, Failure> {
-    thread.join().map_err(|_| "a thread has panicked")?
 }
