@@ -63,14 +63,12 @@ impl ReadPlan {
     /// Call it before a consumer's read. If that is alone and reads from the disk, it returns a job that evicts its earlier
     /// records, for a thread that may block.
     pub fn drop_behind(&self) -> Option<impl FnOnce() + Send + use<>> {
-        let (position, file) = (
-            self.start.position,
-            self.file.as_ref().filter(|_| self.may_drop_behind)?.clone(),
-        );
+        let read = self.0.as_ref().filter(|read| read.shortcuts.drop_behind)?;
+        let (position, file) = (read.start.batch.position, read.segment.file.clone());
         let sendable = file.sendable_below(position + 1)?;
-        let mut state = lock(&self.hints.drop_behind);
-        let behind = state.advance(self.segment, position, Instant::now())?;
-        let ahead = WINDOW_BYTES.min(self.end_position - position);
+        let mut state = lock(&read.hints.drop_behind);
+        let behind = state.advance(read.segment.base, position, Instant::now())?;
+        let ahead = WINDOW_BYTES.min(read.bytes_left());
         let is_cold = platform().cached_bytes(sendable, position..position + ahead)? < ahead / 2;
         let unfinished = is_cold.then(|| state.evictions.clone())?;
         Some(move || {

@@ -3,16 +3,20 @@
 use std::io;
 use std::sync::Arc;
 
-use super::{OffsetPosition, ReadAt, ReadPlan};
+use super::segment_read::ReadAt;
+use super::{OffsetPosition, ReadPlan};
 use crate::fs::File;
 use klamm_model::Offset;
 use klamm_record::BatchHeader;
 
 /// The range that a reader can get from one segment.
 #[derive(Clone, Debug)]
-pub struct Extent {
-    /// `None` if there is nothing to read.
-    file: Option<Arc<dyn File>>,
+pub struct Extent(Option<SegmentExtent>);
+
+/// An extent that isn't empty.
+#[derive(Clone, Debug)]
+struct SegmentExtent {
+    file: Arc<dyn File>,
     from: Offset,
     from_near: OffsetPosition,
     upper: Offset,
@@ -34,62 +38,58 @@ pub struct ReadableBytes {
 }
 
 impl ReadPlan {
-    /// Whether the segment may have more than the limit allows.
-    pub fn is_limited(&self) -> bool {
-        let there = self.end_position - self.start.position;
-        !self.is_empty() && (self.max_bytes as u64) < there
-    }
-
     /// The range that the read covers if its size isn't limited.
     pub fn extent(&self) -> Extent {
-        Extent {
-            file: self.file.clone(),
-            from: self.from,
-            from_near: self.start,
-            upper: self.upper,
-            upper_near: self.upper_near,
-            segment_end: self.end_position,
-        }
+        Extent(self.0.as_ref().map(|read| SegmentExtent {
+            file: read.segment.file.clone(),
+            from: read.bounds.from,
+            from_near: read.start.batch,
+            upper: read.bounds.upper,
+            upper_near: read.upper_near,
+            segment_end: read.segment.size,
+        }))
     }
 }
 
 impl Extent {
     /// Whether the segment has been deleted since.
     pub fn is_deleted(&self) -> bool {
-        self.file.as_ref().is_some_and(|it| it.is_deleted())
+        (self.0.as_ref()).is_some_and(|extent| extent.file.is_deleted())
     }
 
     /// The segment's file, and the position of the first batch in it. Waits for the disk.
     pub fn locate(&self) -> io::Result<(Arc<dyn File>, u64)> {
-        let file = self.file.clone().ok_or(io::ErrorKind::UnexpectedEof)?;
-        let read = |buffer: &mut [u8], position| file.read_at(buffer, position).map(Some);
-        let found = self.batch_with(self.from, self.from_near.position, &read)?;
+        let extent = self.0.as_ref().ok_or(io::ErrorKind::UnexpectedEof)?;
+        let read = |buffer: &mut [u8], position| extent.file.read_at(buffer, position).map(Some);
+        let found = extent.batch_with(extent.from, extent.from_near.position, &read)?;
         let (position, _) = found.ok_or(io::ErrorKind::UnexpectedEof)?;
-        Ok((file, position))
+        Ok((extent.file.clone(), position))
     }
 
     /// Reads the headers from the page cache. `None` if the disk is needed: then call
     /// [`Self::measure`] on a thread that may block.
     pub fn measure_cached(&self) -> io::Result<Option<ReadableBytes>> {
-        let Some(file) = &self.file else {
+        let Some(extent) = &self.0 else {
             return Ok(Some(ReadableBytes::default()));
         };
         // If only a part is cached, the read returns fewer bytes.
-        self.measure_by(&|buffer, position| {
-            let read = file.read_at_cached(buffer, position)?;
+        extent.measure_by(&|buffer, position| {
+            let read = extent.file.read_at_cached(buffer, position)?;
             Ok(read.filter(|read| *read == buffer.len()))
         })
     }
 
     /// Reads the headers and waits for the disk.
     pub fn measure(&self) -> io::Result<ReadableBytes> {
-        let Some(file) = &self.file else {
+        let Some(extent) = &self.0 else {
             return Ok(ReadableBytes::default());
         };
-        let read = |buffer: &mut [u8], position| file.read_at(buffer, position).map(Some);
-        Ok(self.measure_by(&read)?.unwrap_or_default())
+        let read = |buffer: &mut [u8], position| extent.file.read_at(buffer, position).map(Some);
+        Ok(extent.measure_by(&read)?.unwrap_or_default())
     }
+}
 
+impl SegmentExtent {
     fn measure_by(&self, read: &ReadAt<'_>) -> io::Result<Option<ReadableBytes>> {
         let Some((begin, first)) = self.batch_with(self.from, self.from_near.position, read)?
         else {

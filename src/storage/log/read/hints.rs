@@ -6,8 +6,9 @@ use std::sync::{Mutex, Weak};
 
 use bytes::Bytes;
 
+use super::super::read_buffers::Buffer;
 use super::drop_behind::DropBehind;
-use super::{Buffer, FirstBatch, OffsetPosition};
+use super::{OffsetPosition, ReadBounds};
 use klamm_model::{Offset, lock};
 
 /// How many readers' positions are remembered.
@@ -22,15 +23,6 @@ pub(in super::super) struct ReadHints {
     ends: Mutex<Vec<(Offset, OffsetPosition)>>,
     last_read: Mutex<Option<FinishedRead>>,
     pub(super) drop_behind: Mutex<DropBehind>,
-}
-
-/// Reads with equal bounds may have the same result.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct ReadBounds {
-    pub from: Offset,
-    pub upper: Offset,
-    pub max_bytes: usize,
-    pub first: FirstBatch,
 }
 
 /// The checked batches of a read, for as long as somebody still holds them.

@@ -6,7 +6,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::{FirstBatch, OffsetPosition, ReadPlan};
+use super::segment_read::{SegmentRead, Shortcuts, Source, Start};
+use super::{FirstBatch, OffsetPosition, PlannedSegment, ReadBounds, ReadPlan};
 use crate::fs::File;
 use klamm_model::{Offset, Timestamp};
 use klamm_record::BatchHeader;
@@ -24,28 +25,31 @@ impl ReadPlan {
         let found = BatchHeader::each_in(batches)
             .filter(|(header, _)| wanted.contains(&header.next_offset()));
         let found = found.map(|(header, place)| (header.base_offset..header.next_offset(), place));
-        let (covered, place) = found
-            .reduce(|all, next| (all.0.start..next.0.end, all.1.start..next.1.end))
-            .unwrap_or((upper..upper, 0..0));
-        ReadPlan {
-            end_position: place.len() as u64,
-            file: (!place.is_empty()).then(|| Arc::new(InMemory(batches.slice(place))) as _),
-            direct: None,
-            dir: "(bucket)".into(),
-            segment: covered.start,
-            segment_end: covered.end,
-            start: OffsetPosition::of_segment(covered.start),
-            start_is_known: true,
-            from: offsets.start,
-            upper,
+        let all = found.reduce(|all, next| (all.0.start..next.0.end, all.1.start..next.1.end));
+        ReadPlan(all.map(|(covered, place)| SegmentRead {
+            segment: PlannedSegment {
+                size: place.len() as u64,
+                file: Arc::new(InMemory(batches.slice(place))),
+                direct: None,
+                dir: "(bucket)".into(),
+                base: covered.start,
+                end: covered.end,
+                epochs: Default::default(),
+            },
+            bounds: ReadBounds {
+                from: offsets.start,
+                upper,
+                max_bytes,
+                first,
+            },
+            start: Start {
+                batch: OffsetPosition::of_segment(covered.start),
+                source: Source::EarlierRead,
+            },
             upper_near: None,
-            max_bytes,
-            first,
-            epochs: Default::default(),
             hints: Arc::default(),
-            generation: None,
-            may_drop_behind: false,
-        }
+            shortcuts: Shortcuts::default(),
+        }))
     }
 }
 

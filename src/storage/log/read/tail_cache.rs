@@ -3,18 +3,21 @@
 use bytes::Bytes;
 
 use super::super::direct::{DirectFile, count_read};
-use super::{BatchHeader, BatchSearch, Check, LogError, ReadPlan};
+use super::super::scan::Check;
+use super::search::BatchSearch;
+use super::{LogError, SegmentRead};
+use klamm_record::BatchHeader;
 
 /// Less is copied, so that small responses, which are never evicted, hold no slabs.
 const SHARED_BYTES_MIN: usize = 64 << 10;
 
-impl ReadPlan {
+impl SegmentRead {
     /// `None` unless the tail cache has all of the read.
     pub(super) fn read_from_tail_cache(&self) -> Result<Option<Bytes>, LogError> {
-        let Some(file) = &self.direct else {
+        let Some(file) = &self.segment.direct else {
             return Ok(None);
         };
-        let Some(piece) = file.piece_from(self.start.position) else {
+        let Some(piece) = file.piece_from(self.start.batch.position) else {
             return Ok(None);
         };
         let copy = |buffer: &mut [u8], position| file.read_at_tail(buffer, position);
@@ -27,16 +30,18 @@ impl ReadPlan {
 
     /// The batches of one append without a copy, if they are all that the read returns.
     fn share(&self, file: &DirectFile, piece: &Bytes) -> Option<Bytes> {
-        let BatchSearch::Found { from, to, end } = self.look(piece, self.start, Check::Headers)
+        let BatchSearch::Found { from, to, end } =
+            self.look(piece, self.start.batch, Check::Headers)
         else {
             return None;
         };
         let next = file
             .piece_from(end.position)
             .and_then(|it| BatchHeader::decode(&it).ok());
-        let is_all = end.offset == self.upper || next.is_some_and(|it| !self.takes(&it, to - from));
+        let is_all = end.offset == self.bounds.upper
+            || next.is_some_and(|it| !self.bounds.takes(&it, to - from));
         (is_all && to - from >= SHARED_BYTES_MIN).then(|| {
-            self.hints.record_end(self.segment, end);
+            self.hints.record_end(self.segment.base, end);
             piece.slice(from..to)
         })
     }

@@ -6,6 +6,7 @@ use std::path::Path;
 use super::super::tests::{DIR, append, batch, config, open, sync};
 use super::*;
 use crate::fs::FaultyFs;
+use klamm_record::BatchHeader;
 
 const BATCHES: u64 = 10;
 const RECORDS: i64 = 5;

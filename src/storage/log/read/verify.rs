@@ -7,7 +7,8 @@ use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 use std::time::Instant;
 
-use super::{Buffer, OffsetPosition, ReadPlan};
+use super::super::read_buffers::Buffer;
+use super::{OffsetPosition, ReadPlan, SegmentRead};
 use crate::fs::{File, VerifiedRange};
 use klamm_model::{Offset, lock};
 use klamm_record::BatchHeader;
@@ -37,8 +38,7 @@ impl VerifiedBatches {
 
 /// A verification in progress. It can begin in the page cache, and continue on a thread that may wait for the disk.
 pub struct Verification {
-    plan: ReadPlan,
-    file: Arc<dyn File>,
+    plan: SegmentRead,
     began: Instant,
     pin: Arc<()>,
     /// The first batch to serve, and the one after those that are verified.
@@ -58,25 +58,27 @@ enum Outcome {
     NeedsOrdinaryRead,
 }
 
-impl ReadPlan {
+impl SegmentRead {
     pub(super) fn is_large(&self) -> bool {
         self.bytes_max().min(self.bytes_to_read()) >= BYTES_MIN
     }
+}
 
+impl ReadPlan {
     /// Starts to verify the batches in place of reading them. `None` if they are few, or can't be sent from their file.
     pub fn verification(&self) -> Option<Verification> {
-        let file = self
+        let read = (self.0.as_ref())
+            .filter(|read| read.is_large() && read.shortcuts.sendfile.is_some())?;
+        let (segment, start) = (&read.segment, read.start.batch);
+        segment
             .file
-            .as_ref()
-            .filter(|_| self.is_large() && self.generation.is_some())?;
-        file.sendable_below(self.start.position + BYTES_MIN as u64)?;
+            .sendable_below(start.position + BYTES_MIN as u64)?;
         Some(Verification {
-            plan: self.clone(),
-            file: file.clone(),
+            plan: read.clone(),
             began: Instant::now(),
-            pin: lock(&self.hints.drop_behind).pin(self.segment, self.start.position)?,
-            first: self.start,
-            next: self.start,
+            pin: lock(&read.hints.drop_behind).pin(segment.base, start.position)?,
+            first: start,
+            next: start,
             current: None,
             bytes: 0,
             checksums: Vec::new(),
@@ -100,12 +102,14 @@ impl Verification {
         if self.outcome != Some(Outcome::Verified) || self.bytes < VerifiedBatches::CHUNK_BYTES {
             return None;
         }
-        self.plan.hints.record_end(self.plan.segment, self.next);
+        self.plan
+            .hints
+            .record_end(self.plan.segment.base, self.next);
         Some(VerifiedBatches {
             range: VerifiedRange {
-                file: self.file,
+                file: self.plan.segment.file,
                 positions: self.first.position..self.next.position,
-                generation: self.plan.generation?,
+                generation: self.plan.shortcuts.sendfile?,
                 verified_at: self.began,
                 _pin: self.pin,
             },
@@ -125,8 +129,10 @@ impl Verification {
         while self.outcome.is_none() {
             let position = self.position();
             let buffer =
-                buffer.bytes_mut(BUFFER_BYTES.min((self.plan.end_position - position) as usize));
+                buffer.bytes_mut(BUFFER_BYTES.min((self.plan.segment.size - position) as usize));
             if self
+                .plan
+                .segment
                 .file
                 .sendable_below(position + buffer.len() as u64)
                 .is_none()
@@ -134,7 +140,7 @@ impl Verification {
                 self.outcome = Some(Outcome::NeedsOrdinaryRead);
                 return;
             }
-            let len = read(&*self.file, buffer, position).unwrap_or(0);
+            let len = read(&*self.plan.segment.file, buffer, position).unwrap_or(0);
             self.outcome = self.consume(&buffer[..len]).break_value();
             if self.position() == position {
                 return;
@@ -145,7 +151,7 @@ impl Verification {
     /// Takes the file's bytes from the current position on, except for an incomplete header at their end.
     fn consume(&mut self, bytes: &[u8]) -> ControlFlow<Outcome> {
         let start = self.position();
-        while self.next.offset < self.plan.upper.min(self.plan.segment_end) {
+        while self.next.offset < self.plan.bounds.upper.min(self.plan.segment.end) {
             let rest = bytes
                 .get((self.position() - start) as usize..)
                 .unwrap_or_default();
@@ -162,18 +168,18 @@ impl Verification {
 
     fn begin_batch(&mut self, bytes: &[u8]) -> ControlFlow<Outcome> {
         let plan = &self.plan;
-        let Ok(header) = plan.check_place(bytes, self.next) else {
+        let Ok(header) = plan.segment.check_place(bytes, self.next) else {
             return ControlFlow::Break(Outcome::NeedsOrdinaryRead);
         };
-        if header.last_offset() < plan.from {
+        if header.last_offset() < plan.bounds.from {
             self.pass(&header);
             self.first = self.next;
             return ControlFlow::Continue(());
         }
-        if !plan.takes(&header, self.bytes) {
+        if !plan.bounds.takes(&header, self.bytes) {
             return ControlFlow::Break(Outcome::Verified);
         }
-        if header.record_count <= 0 || plan.check_epoch(&header).is_err() {
+        if header.record_count <= 0 || plan.segment.check_epoch(&header).is_err() {
             return ControlFlow::Break(Outcome::NeedsOrdinaryRead);
         }
         self.current = Some((header, 0));
