@@ -85,7 +85,9 @@ fn proxy(options: &ClientOptions) -> Result<Option<Proxy>, &'static str> {
     {
         return Err(RULE);
     }
+    // A proxy that sees the requests could answer from its cache, with an object that has changed since.
     let mut proxy = Proxy::builder(parsed.protocol())
+        .force_tunnel(true)
         .host(parsed.host())
         .port(parsed.port());
     if let Some(user) = parsed.username() {
