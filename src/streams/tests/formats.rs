@@ -25,7 +25,7 @@ fn a_malformed_record_stops_the_topology_or_becomes_a_dead_letter() {
         (some(b"caf\xe9!"), some(b"1"), 0, "the key: invalid utf-8"),
         (some(b"k"), some(b"1"), -1, "timestamp -1"),
         (some(b"k"), some(b"1"), i64::MAX, "out of range"),
-        (some(b"k"), some(b"256"), 0, "out of range integral"),
+        (some(b"k"), some(b"256"), 0, "number too large"),
         (some(&[b'k'; 70_000]), some(b"1"), 0, "at most 65000"),
     ];
     let count = |it: Stream<String, u32>| it.try_map_values(u8::try_from).count("counts").updates();
