@@ -44,12 +44,7 @@ pub fn translate(syntax: &mut ast::Statement) -> Result<()> {
                 left,
                 op: BinaryOperator::PGCustomBinaryOperator(path),
                 right,
-            } => {
-                let operator = path
-                    .last()
-                    .filter(|it| ["~", "!~", "="].contains(&it.as_str()));
-                operator.map(|it| fill(&format!("$0 {it} $1"), &[left, right]))
-            }
+            } => path.last().and_then(|name| operator(name, left, right)),
             Expr::CompoundIdentifier(path) if path.len() == 3 => {
                 Some(Expr::CompoundIdentifier(path[1..].into()))
             }
@@ -87,6 +82,16 @@ fn aggregated(query: &ast::Query) -> Option<Expr> {
         _ => return None,
     }
     Some(Expr::Subquery(query.into()))
+}
+
+/// psql and the JDBC driver name the schema of an operator, as in `OPERATOR(pg_catalog.~~)`.
+fn operator(name: &str, left: &Expr, right: &Expr) -> Option<Expr> {
+    let plain = match name {
+        "~~" => "LIKE",
+        "~" | "!~" | "=" | "||" => name,
+        _ => return None,
+    };
+    Some(fill(&format!("$0 {plain} $1"), &[left, right]))
 }
 
 fn function(call: &ast::Function) -> Option<Expr> {
