@@ -2,8 +2,9 @@
 //! works again when files can be opened.
 
 use klamm::model::ErrorCode;
+use klamm::protocol::produce::{self, PartitionProduceData};
 use klamm_harness::batches::batch;
-use klamm_harness::requests::ACKS_ALL;
+use klamm_harness::requests::{ACKS_ALL, produce_request};
 use klamm_harness::wire::Wire;
 use klamm_harness::{Setup, eventually};
 
@@ -42,13 +43,22 @@ fn a_broker_that_runs_out_of_descriptors_anywhere_in_making_a_topic_goes_on_when
     }
 }
 
+/// In one request, so that all logs want to be open at the same time.
 fn write_to_each(wire: &mut Wire, value: &str) {
-    for partition in 0..PARTITIONS {
-        eventually("the partition takes a record", || {
-            let produced = wire.produce("orders", partition, ACKS_ALL, batch(&[value]));
-            produced.error_code.is_ok()
-        });
-    }
+    let mut request = produce_request("orders", 0, ACKS_ALL, batch(&[value]));
+    let partitions = &mut request.topic_data[0].partition_data;
+    *partitions = Vec::from_iter((0..PARTITIONS).map(|index| PartitionProduceData {
+        index,
+        ..partitions[0].clone()
+    }));
+    eventually("each partition takes a record", || {
+        let response = wire.call::<produce::Api>(&request);
+        let unwritten = &mut request.topic_data[0].partition_data;
+        for result in &response.responses[0].partition_responses {
+            unwritten.retain(|data| data.index != result.index || !result.error_code.is_ok());
+        }
+        unwritten.is_empty()
+    });
 }
 
 #[test]
