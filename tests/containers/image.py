@@ -112,7 +112,11 @@ class Image:
         assert not flags, f"the tests don't know {flags}"
 
     def _add_base(self):
-        for library in re.findall(r"(/\S+) \(0x", run("ldd", os.environ["KLAMM_BINARY"]).stdout):
+        linked = run("ldd", os.environ["KLAMM_BINARY"]).stdout
+        # The image has no ld.so.conf, which may lead to a compiler's own libraries.
+        [default_directory] = re.findall(r"(/\S+)/libc\.so", linked)
+        for arrow, library in re.findall(r"(=> )?(/\S+) \(0x", linked):
             assert BASE_LIBRARIES.fullmatch(Path(library).name), f"the base image lacks {library}"
-            run("install", "-D", library, self.path(library))
+            place = f"{default_directory}/{Path(library).name}" if arrow else library
+            run("install", "-D", library, self.path(place))
         self.path("/etc/nsswitch.conf").write_text("hosts: files\n")
