@@ -9,12 +9,9 @@ from contextlib import suppress
 from dataclasses import dataclass
 from importlib import metadata
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import Self
 
-if TYPE_CHECKING:
-    from typing_extensions import Self
-
-Settings = Mapping[str, "str | int | bool | Path"]
+Settings = Mapping[str, str | int | bool | Path]
 
 # With these, the command line would use another cluster's address or credentials.
 _LOGIN_VARIABLES = ("KLAMM_CLIENT_PROFILE", "KLAMM_USERNAME", "KLAMM_PASSWORD", "KLAMM_TOKEN")
