@@ -12,6 +12,7 @@ use super::settings::GROUPS_MAX;
 use super::shard::GroupShard;
 use super::{Answer, DescribedConsumerGroup, GroupId, GroupRecord, GroupState, MemberId, Request};
 use klamm_model::{ErrorCode, Now, Refusal};
+use klamm_wire::consumer_protocol::CONSUMER;
 
 impl<T> GroupShard<T> {
     /// The consumer group of this name, if its creation is committed.
@@ -84,6 +85,14 @@ impl<T> GroupShard<T> {
             return Ok(());
         }
         let classic = self.groups.get(id);
+        let has_consumers =
+            classic.is_some_and(|group| group.protocol_type.as_deref() == Some(CONSUMER));
+        if request.epoch > JOIN_EPOCH && has_consumers {
+            // The group became classic when this member's session ended. With Kafka's GROUP_ID_NOT_FOUND, librdkafka
+            // would give up instead of joining again.
+            let message = format!("Member {} is not a member of group {id}.", request.member);
+            return Err(Refusal::new(ErrorCode::UnknownMemberId, message));
+        }
         if request.epoch != JOIN_EPOCH {
             let message = match classic {
                 Some(_) => format!("Group {id} is not a consumer group."),
