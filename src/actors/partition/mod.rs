@@ -10,7 +10,7 @@
 //! | `leader/` | the actor that leads |
 //! | `follower` | the actor that follows |
 //! | `replica` | what both are started with |
-//! | `log_keeper` | what both do with their log: syncs, checkpoints, retention, compaction |
+//! | `log_keeper/` | what both do with their log: syncs, checkpoints, retention, compaction |
 //! | `tiering` | what both know of the bucket |
 //! | `closing` | how both end, for good or to sleep |
 //! | `isolation` | what both do for readers of committed records |
