@@ -40,7 +40,7 @@ use super::requests::{InFlight, Ticket, WaitingRequest, Work};
 use super::silent::SilentGuard;
 use super::warnings::explain;
 use super::writer::{Outbox, Outgoing};
-use klamm_actors::partition::AppendReplies;
+use klamm_actors::partition::{AppendReplies, Pipeline};
 use klamm_actors::status::{ActorStatus, Gauges, Registration, gauge};
 use klamm_api::produce::{Appends, PendingProduce, RequestAppends};
 use klamm_api::request_times::answered;
@@ -68,6 +68,7 @@ pub struct Connection {
     throttle: Rc<Throttle>,
     login: Login,
     requests: HashMap<u64, InFlight>,
+    pipeline: Pipeline,
     order: RequestOrder<WaitingRequest, Outgoing>,
     frame_limit: Rc<Cell<FrameLimit>>,
     /// `None` after the first bytes.
@@ -217,6 +218,7 @@ impl Connection {
         let appends = RequestAppends {
             request: ticket.number,
             arrived: ticket.arrived,
+            urgency: self.pipeline.arrived(),
             replies: &self.replies,
             appends,
         };
@@ -313,6 +315,7 @@ impl Connection {
         pending: PendingProduce,
         actor: &mut Context<Self>,
     ) {
+        self.pipeline.answered();
         match pending.finish(&self.context, &self.session) {
             api::produce::Answer::Response(response) => {
                 self.respond(ticket, response.into(), None, actor);

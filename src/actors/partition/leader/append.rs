@@ -8,7 +8,7 @@ use super::{PartitionLeader, is_failure};
 use crate::latency::{MAILBOX_WAIT, REPLICATION};
 use crate::partition::messages::{Append, AppendItem, AppendReceipt, AppendResult, AppendTicket};
 use crate::partition::traffic::Appended;
-use klamm_engine::replica::{Acks, Commit};
+use klamm_engine::replica::{Acks, Commit, Urgency};
 use klamm_engine::tier::Recovery;
 use klamm_model::{ErrorCode, Refusal, Timestamp, Uptime};
 use klamm_record::Batch;
@@ -59,6 +59,7 @@ impl PartitionLeader {
     /// Writes the batches, and answers those that needn't wait for the commit.
     pub(super) fn append(&mut self, items: Vec<AppendItem>, context: &mut Context<Self>) {
         let now = Timestamp::now();
+        let urgency = items.iter().map(|item| item.urgency).max();
         let mut answers = Vec::new();
         let mut failed = 0;
         let mut batches = Vec::with_capacity(items.len());
@@ -126,7 +127,7 @@ impl PartitionLeader {
         // Before the answers, after which a producer may ask for the log's end at once.
         self.release(released);
         AppendTicket::answer_all(answers);
-        self.commit_appended(context);
+        self.commit_appended(urgency.unwrap_or(Urgency::Awaited), context);
     }
 
     /// A leader that is about to be deposed as slow doesn't acknowledge records that its successor may never get.
@@ -139,12 +140,15 @@ impl PartitionLeader {
         }
     }
 
-    /// Starts to sync and to replicate what was appended.
-    pub(super) fn commit_appended(&mut self, context: &mut Context<Self>) {
+    /// Starts to sync and to replicate what was appended. An append during a pause starts no push either, so that the
+    /// followers sync less often too.
+    pub(super) fn commit_appended(&mut self, urgency: Urgency, context: &mut Context<Self>) {
         let is_slow = |follower| self.isr.image().is_slow(follower);
         self.replica.begin_race(is_slow, Uptime::now());
-        self.keeper.appended(context);
-        self.push_all(context);
+        self.keeper.appended(urgency, context);
+        if !self.keeper.is_paused() {
+            self.push_all(context);
+        }
         self.schedule_expiry(context);
     }
 

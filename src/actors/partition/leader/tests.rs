@@ -3,6 +3,7 @@
 mod barrier;
 mod closing;
 mod direct;
+mod pacing;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -28,7 +29,7 @@ use klamm_engine::metadata::change::{Change, Decided};
 use klamm_engine::metadata::{
     BrokerDefaults, BrokerState, MetadataCommand, MetadataImage, Partition, TopicConfig,
 };
-use klamm_engine::replica::{Acks, CommitRule};
+use klamm_engine::replica::{Acks, CommitRule, Urgency};
 use klamm_model::{
     Incarnation, Isolation, LeaderEpoch, Now, Offset, PartitionId, SettledClock, Timestamp,
     TopicId, Uptime,
@@ -301,18 +302,26 @@ async fn append_with(
     verifier: Option<Arc<dyn TransactionVerifier>>,
 ) -> AppendResult {
     let (sender, mut results) = unbounded_channel();
-    let key = AppendKey::default();
     leader.append(vec![AppendItem {
-        batch,
         acks,
+        verifier,
+        ..item(batch, &sender)
+    }]);
+    results.recv().await.unwrap()
+}
+
+fn item(batch: Batch, results: &UnboundedSender<AppendResult>) -> AppendItem {
+    AppendItem {
+        batch,
+        acks: Acks::All,
+        urgency: Urgency::Awaited,
         leader_epoch: LeaderEpoch::NONE,
         expected_offset: Offset::NONE,
         needs_known_producer: false,
-        verifier,
+        verifier: None,
         deadline: Uptime::NEVER,
-        ticket: AppendTicket::new(Arc::new(Results(sender)), key),
-    }]);
-    results.recv().await.unwrap()
+        ticket: AppendTicket::new(Arc::new(Results(results.clone())), AppendKey::default()),
+    }
 }
 
 #[actix_rt::test]

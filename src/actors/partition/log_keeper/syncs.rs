@@ -2,7 +2,8 @@
 //!
 //! An append only writes to memory: the page cache, or the tail cache. One sync runs at a time, and covers everything that
 //! was appended before it began. If more was appended meanwhile, the next sync follows. So the slower the disk, the more
-//! appends share a sync. With [`CommitRule::Written`] only checkpoints and [`FlushLimits`] cause a sync.
+//! appends share a sync. On a fast disk, [`SyncPacer`](klamm_engine::replica::SyncPacer) adds pauses to the same end.
+//! With [`CommitRule::Written`] only checkpoints and [`FlushLimits`] cause a sync.
 //!
 //! A sync that can't begin, because the disk is full or no file descriptor is free, is tried again with the next append or
 //! after [`SYNC_RETRY_DELAY`].
@@ -13,8 +14,8 @@ use std::time::Duration;
 use actix::prelude::*;
 
 use super::{Checkpoint, LogActor, LogKeeper};
-use klamm_engine::replica::{CommitRule, FlushLimits};
-use klamm_model::{ErrorCode, Offset, Refusal};
+use klamm_engine::replica::{CommitRule, FlushLimits, PAUSE_MAX, SyncCause};
+use klamm_model::{ErrorCode, Offset, Refusal, Uptime};
 use klamm_storage::log::SyncPoint;
 
 /// How soon a sync that couldn't begin is tried again when nothing is appended.
@@ -23,6 +24,8 @@ const SYNC_RETRY_DELAY: Duration = Duration::from_secs(1);
 #[derive(PartialEq)]
 pub(super) enum Sync {
     Idle,
+    /// The next sync waits for more appends, or for this timer.
+    Paused(SpawnHandle),
     InFlight,
 }
 
@@ -137,10 +140,9 @@ impl LogKeeper {
     /// Starts a sync if requests may wait for one, or schedules it by `flush.ms`. If one is running, the next follows it.
     pub fn sync_if_due<A: LogActor>(&mut self, context: &mut Context<A>) {
         let (synced, end) = (self.log.synced_offset(), self.log.end_offset());
-        if self.settings.commit_rule == CommitRule::Synced
-            || self.flush.is_sync_due(synced, end)
-            || self.flush_timer == FlushTimer::Expired
-        {
+        if self.settings.commit_rule == CommitRule::Synced {
+            self.start_paced_sync(context);
+        } else if self.flush.is_sync_due(synced, end) || self.flush_timer == FlushTimer::Expired {
             self.start_sync(context);
         }
         let delay = Duration::from_millis(self.flush.ms.unsigned_abs());
@@ -156,10 +158,45 @@ impl LogKeeper {
         }
     }
 
-    pub fn start_sync<A: LogActor>(&mut self, context: &mut Context<A>) {
+    /// Whether the next sync waits for more appends.
+    pub fn is_paused(&self) -> bool {
+        matches!(self.sync, Sync::Paused(_))
+    }
+
+    fn start_paced_sync<A: LogActor>(&mut self, context: &mut Context<A>) {
         if self.sync == Sync::InFlight {
             return;
         }
+        match (&self.sync, self.pacer.pauses(Uptime::now())) {
+            (Sync::Paused(_), true) => {}
+            (Sync::Paused(timer), false) => {
+                context.cancel_future(*timer);
+                self.submit_sync(SyncCause::PauseEnded, context);
+            }
+            (_, true) => self.sync = Sync::Paused(context.run_later(PAUSE_MAX, Self::end_pause)),
+            (_, false) => self.submit_sync(SyncCause::Unpaced, context),
+        }
+    }
+
+    fn end_pause<A: LogActor>(actor: &mut A, context: &mut Context<A>) {
+        // A sync may have begun meanwhile. actix may even run a timer that was just cancelled.
+        if actor.keeper().is_paused() {
+            actor
+                .keeper()
+                .submit_sync(SyncCause::PauseTimedOut, context);
+        }
+        actor.pause_is_over(context);
+    }
+
+    /// Starts a sync at once, unless one is running or everything is on disk. The timer of a pause still tells the actor.
+    pub fn start_sync<A: LogActor>(&mut self, context: &mut Context<A>) {
+        if self.sync != Sync::InFlight {
+            self.submit_sync(SyncCause::Unpaced, context);
+        }
+    }
+
+    fn submit_sync<A: LogActor>(&mut self, cause: SyncCause, context: &mut Context<A>) {
+        self.sync = Sync::Idle;
         if self.flush_timer == FlushTimer::Expired {
             self.flush_timer = FlushTimer::Off;
         }
@@ -167,6 +204,7 @@ impl LogKeeper {
             return;
         };
         self.sync = Sync::InFlight;
+        self.pacer.sync_began(cause, Uptime::now());
         let status = self.status.clone();
         let actor = context.address();
         let done = move |covered| {

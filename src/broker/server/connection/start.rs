@@ -89,6 +89,7 @@ impl Connection {
                 session,
                 login,
                 requests: HashMap::new(),
+                pipeline: Default::default(),
                 frame_limit,
                 silent,
                 listener,

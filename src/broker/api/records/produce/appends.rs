@@ -10,7 +10,7 @@ use crate::Replicas;
 use klamm_actors::partition::{
     AppendItem, AppendRefusal, AppendTicket, PartitionHandle, TransactionVerifier,
 };
-use klamm_engine::replica::Acks;
+use klamm_engine::replica::{Acks, Urgency};
 use klamm_model::{LeaderEpoch, Offset, PartitionId, Refusal, Uptime};
 use klamm_record::Checked;
 
@@ -37,6 +37,7 @@ pub(super) struct Item {
     pub needs_known_producer: bool,
     pub verifier: Option<Arc<dyn TransactionVerifier>>,
     pub acks: Acks,
+    pub urgency: Urgency,
     pub deadline: Uptime,
     pub ticket: AppendTicket,
 }
@@ -163,6 +164,7 @@ impl Item {
             Stage::Accepted(batch) => Some(AppendItem {
                 batch,
                 acks: self.acks,
+                urgency: self.urgency,
                 leader_epoch: LeaderEpoch::NONE,
                 expected_offset: self.expected_offset,
                 needs_known_producer: self.needs_known_producer,
