@@ -93,24 +93,49 @@ pub struct SessionRequest {
     pub forgotten: Vec<FetchKey>,
 }
 
-/// What to fetch, and how to report it.
+/// What to fetch.
 #[derive(Debug, PartialEq, Eq)]
 pub struct FetchPlan {
     /// The session id for the response; [`NO_SESSION`] outside of a session.
     pub session_id: i32,
-    /// Whether partitions without changes are left out of the response.
-    pub kind: FetchKind,
     /// In the order in which the partitions get a share of the response's bytes.
-    pub wanted: Vec<(FetchKey, PartitionFetch)>,
+    pub wanted: Vec<WantedPartition>,
 }
 
-/// Which of the wanted partitions a response contains.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FetchKind {
-    /// All of them.
-    Full,
-    /// Only those that have something new.
-    Incremental,
+/// A partition of a session, or of a request without one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct WantedPartition {
+    /// Which partition.
+    pub key: FetchKey,
+    /// What the client has last asked of it.
+    pub ask: PartitionFetch,
+    /// The high watermark, last stable offset and log start that were last sent to the client.
+    reported: Option<[Offset; 3]>,
+}
+
+impl WantedPartition {
+    fn new((key, ask): (FetchKey, PartitionFetch)) -> WantedPartition {
+        let reported = None;
+        WantedPartition { key, ask, reported }
+    }
+
+    /// Whether the response must contain the partition. If so, [`FetchSession::report`] has to follow.
+    pub fn is_news(&self, result: PartitionResult) -> bool {
+        !result.error_code.is_ok()
+            || result.has_records
+            || result.has_preferred_replica
+            || self.reported != Some(result.offsets())
+    }
+}
+
+impl PartitionResult {
+    fn offsets(self) -> [Offset; 3] {
+        [
+            self.high_watermark,
+            self.last_stable_offset,
+            self.log_start_offset,
+        ]
+    }
 }
 
 /// The session of one connection, if it has one.
@@ -127,7 +152,7 @@ struct Open {
     epoch: i32,
     names: Names,
     /// By their place in the order. New places are always higher than all before.
-    partitions: BTreeMap<u64, Partition>,
+    partitions: BTreeMap<u64, WantedPartition>,
     places: HashMap<FetchKey, u64>,
     next_place: u64,
 }
@@ -137,14 +162,6 @@ struct Open {
 enum Names {
     ByName,
     ById,
-}
-
-#[derive(Debug)]
-struct Partition {
-    key: FetchKey,
-    ask: PartitionFetch,
-    /// The high watermark, last stable offset and log start that were last sent to the client.
-    reported: Option<[Offset; 3]>,
 }
 
 impl SessionRequest {
@@ -246,8 +263,7 @@ impl FetchSession {
         open.epoch = epoch_after(open.epoch);
         let fetching = FetchPlan {
             session_id: open.id,
-            kind: FetchKind::Incremental,
-            wanted: open.wanted(),
+            wanted: open.partitions.values().cloned().collect(),
         };
         if open.places.is_empty() {
             self.open = None;
@@ -267,30 +283,18 @@ impl FetchSession {
         }
     }
 
-    /// Whether the response to the session's request must contain a partition, which then counts as reported. A
-    /// partition that had records moves to the end of the order, so that each gets its turn.
-    pub fn must_report(
-        &mut self,
-        session_id: i32,
-        kind: FetchKind,
-        key: &FetchKey,
-        reported: PartitionResult,
-    ) -> bool {
-        let open = self.open.as_mut().filter(|open| open.id == session_id);
-        let Some(open) = open else {
-            return true;
-        };
-        let is_new = open.note(key, reported);
-        is_new || kind == FetchKind::Full
+    /// The response contains this partition. If that had records, it moves to the end of the order, so that each partition
+    /// gets its turn.
+    pub fn report(&mut self, session_id: i32, key: &FetchKey, result: PartitionResult) {
+        if let Some(open) = self.open.as_mut().filter(|open| open.id == session_id) {
+            open.report(key, result);
+        }
     }
 }
 
 fn full(session_id: i32, wanted: Vec<(FetchKey, PartitionFetch)>) -> FetchPlan {
-    FetchPlan {
-        session_id,
-        kind: FetchKind::Full,
-        wanted,
-    }
+    let wanted = wanted.into_iter().map(WantedPartition::new).collect();
+    FetchPlan { session_id, wanted }
 }
 
 /// `None` if no topic is named.
@@ -316,9 +320,8 @@ impl Open {
             return;
         }
         self.places.insert(key.clone(), self.next_place);
-        let reported = None;
         self.partitions
-            .insert(self.next_place, Partition { key, ask, reported });
+            .insert(self.next_place, WantedPartition::new((key, ask)));
         self.next_place += 1;
     }
 
@@ -328,39 +331,20 @@ impl Open {
         }
     }
 
-    fn wanted(&self) -> Vec<(FetchKey, PartitionFetch)> {
-        let partitions = self.partitions.values();
-        partitions.map(|p| (p.key.clone(), p.ask.clone())).collect()
-    }
-
-    /// Stores the result for a partition. Returns whether it is new to the client.
-    fn note(&mut self, key: &FetchKey, reported: PartitionResult) -> bool {
-        let Some(place) = self.places.get(key).copied() else {
-            return true;
+    fn report(&mut self, key: &FetchKey, result: PartitionResult) {
+        let Some(place) = self.places.get_mut(key) else {
+            return;
         };
-        let Some(mut partition) = self.partitions.remove(&place) else {
-            return true;
+        let Some(mut partition) = self.partitions.remove(place) else {
+            return;
         };
-        let now = [
-            reported.high_watermark,
-            reported.last_stable_offset,
-            reported.log_start_offset,
-        ];
-        let is_error = !reported.error_code.is_ok();
-        let is_new = is_error
-            || reported.has_records
-            || reported.has_preferred_replica
-            || partition.reported != Some(now);
         // After an error, the next response reports the offsets again.
-        partition.reported = (!is_error).then_some(now);
-        let place = match reported.has_records {
-            true => self.next_place,
-            false => place,
-        };
-        self.next_place = self.next_place.max(place + 1);
-        self.places.insert(key.clone(), place);
-        self.partitions.insert(place, partition);
-        is_new
+        partition.reported = result.error_code.is_ok().then_some(result.offsets());
+        if result.has_records {
+            *place = self.next_place;
+            self.next_place += 1;
+        }
+        self.partitions.insert(*place, partition);
     }
 }
 

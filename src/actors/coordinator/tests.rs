@@ -1,6 +1,6 @@
 //! Tests of the runtime with consumer groups as the core and a real partition leader.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -109,7 +109,7 @@ impl TestNode {
             name: OFFSETS_TOPIC.parse().unwrap(),
             id,
             config: config(),
-            partitions: HashMap::from([(0, leader.clone())]),
+            partitions: [(0, leader.clone())].into_iter().collect(),
         };
         let mut directory = Directory::default();
         directory.insert(local);

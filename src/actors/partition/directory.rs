@@ -1,10 +1,13 @@
 //! [`Partitions`]: this node's replicas by topic and index. The supervisor publishes them; requests look them up
 //! without a lock.
 
-use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 
 use arc_swap::{ArcSwap, Guard};
+use foldhash::HashMap;
+use foldhash::fast::RandomState;
+use imbl::GenericHashMap;
+use imbl::shared_ptr::DefaultSharedPtr;
 use tokio::sync::watch;
 
 use super::handle::PartitionHandle;
@@ -26,12 +29,14 @@ pub struct LocalTopic {
     pub partitions: HashMap<i32, PartitionHandle>,
 }
 
+type TopicsBy<K> = GenericHashMap<K, Arc<LocalTopic>, RandomState, DefaultSharedPtr>;
+
 /// All replicas of this node, as of one metadata image. A clone shares what doesn't change afterwards.
 #[derive(Clone, Default)]
 pub struct Directory {
-    by_name: imbl::HashMap<TopicName, Arc<LocalTopic>>,
+    by_name: TopicsBy<TopicName>,
     /// The same topics.
-    by_id: imbl::HashMap<TopicId, Arc<LocalTopic>>,
+    by_id: TopicsBy<TopicId>,
 }
 
 impl Directory {
@@ -194,7 +199,7 @@ mod tests {
                 &BTreeMap::new(),
                 &BrokerDefaults::default(),
             )),
-            partitions: HashMap::new(),
+            partitions: HashMap::default(),
         };
         let mut directory = Directory::default();
         directory.insert(topic);

@@ -48,22 +48,27 @@ fn session() -> FetchSession {
     let fetching = session
         .begin(request(0, 0, &wanted, &[]), || 7, ROOM)
         .unwrap();
-    assert_eq!((fetching.session_id, fetching.kind), (7, FetchKind::Full));
+    assert_eq!(fetching.session_id, 7);
     for partition in 0..3 {
-        assert!(session.must_report(
-            7,
-            FetchKind::Full,
-            &key(partition),
-            partition_result(5, false)
-        ));
+        assert!(reports(&mut session, partition, partition_result(5, false)));
     }
     session
+}
+
+/// Whether the next response would contain a partition with this result, which then counts as reported.
+fn reports(session: &mut FetchSession, partition: i32, result: PartitionResult) -> bool {
+    let open = session.open.as_ref().unwrap();
+    let is_news = open.partitions[&open.places[&key(partition)]].is_news(result);
+    if is_news {
+        session.report(7, &key(partition), result);
+    }
+    is_news
 }
 
 fn partitions(fetching: &FetchPlan) -> Vec<(i32, i64)> {
     let wanted = fetching.wanted.iter();
     wanted
-        .map(|(k, a)| (k.partition, a.fetch_offset.0))
+        .map(|wanted| (wanted.key.partition, wanted.ask.fetch_offset.0))
         .collect()
 }
 
@@ -73,9 +78,9 @@ fn requests_and_answers_contain_only_changes() {
     let fetching = session
         .begin(request(7, 1, &[(1, 9)], &[2]), || 8, ROOM)
         .unwrap();
-    assert_eq!(fetching.kind, FetchKind::Incremental);
+    assert!(!fetching.wanted[0].is_news(partition_result(5, false)));
     assert_eq!(partitions(&fetching), [(0, 0), (1, 9)]);
-    let mut must_report = |p, t| session.must_report(7, FetchKind::Incremental, &key(p), t);
+    let mut must_report = |partition, result| reports(&mut session, partition, result);
     assert!(
         !must_report(0, partition_result(5, false)),
         "nothing is new"
@@ -106,18 +111,8 @@ fn requests_and_answers_contain_only_changes() {
 #[test]
 fn partitions_that_returned_records_move_to_the_end() {
     let mut session = session();
-    assert!(session.must_report(
-        7,
-        FetchKind::Incremental,
-        &key(0),
-        partition_result(5, true)
-    ));
-    assert!(session.must_report(
-        7,
-        FetchKind::Incremental,
-        &key(1),
-        partition_result(5, true)
-    ));
+    assert!(reports(&mut session, 0, partition_result(5, true)));
+    assert!(reports(&mut session, 1, partition_result(5, true)));
     let fetching = session.begin(request(7, 1, &[], &[]), || 8, ROOM).unwrap();
     assert_eq!(partitions(&fetching), [(2, 0), (0, 0), (1, 0)]);
 }
@@ -129,7 +124,7 @@ fn an_error_is_always_reported_and_so_is_its_end() {
         error_code: ErrorCode::NotLeaderOrFollower,
         ..partition_result(-1, false)
     };
-    let mut must_report = |t| session.must_report(7, FetchKind::Incremental, &key(0), t);
+    let mut must_report = |result| reports(&mut session, 0, result);
     assert!(must_report(failed));
     assert!(must_report(failed));
     assert!(must_report(partition_result(5, false)));
@@ -180,7 +175,7 @@ fn a_topic_with_an_id_is_the_same_under_another_name() {
     session.set_known_name(7, &named("a"), &"a".into());
     let again = session.begin(asked(1, &["b"], &[]), || 8, ROOM).unwrap();
     assert_eq!(again.wanted.len(), 1);
-    assert_eq!(again.wanted[0].0.known_as.as_deref(), Some("a"));
+    assert_eq!(again.wanted[0].key.known_as.as_deref(), Some("a"));
     let none = session.begin(asked(2, &[], &["c"]), || 8, ROOM).unwrap();
     assert_eq!(none.wanted, []);
 }

@@ -28,7 +28,7 @@ use klamm_protocol::fetch::{
 
 use planning::{planned_bytes, plans, wait};
 use reading::{Reading, RemainingLimit};
-use requested::resolve;
+use requested::Requested;
 
 pub async fn answer(
     replicas: &Replicas,
@@ -38,12 +38,12 @@ pub async fn answer(
 ) -> crate::Answer {
     let mut topics = Topics::of_overlong(&mut request);
     let checked = check(replicas, &request);
-    let requested = session_request(&mut request);
+    let asked = session_request(&mut request);
     if let Err(code) = checked {
-        return without_records(refuse_all(topics, &requested, code));
+        return without_records(refuse_all(topics, &asked, code));
     }
-    let fetching = match session.fetch_session.begin(requested) {
-        Ok(fetching) => fetching,
+    let requested = match session.fetch_session.begin(asked) {
+        Ok(plan) => Requested::resolve(&replicas.cluster, session, plan),
         Err(error_code) => {
             return without_records(Response {
                 error_code,
@@ -51,16 +51,13 @@ pub async fn answer(
             });
         }
     };
-    let (session_id, kind) = (fetching.session_id, fetching.kind);
-    let isolation = isolation_of(request.isolation_level);
     let quota = session
         .throttle()
         .fetch_quota(wait_time(request.max_wait_ms));
     let bytes_max = usize::try_from(request.max_bytes).unwrap_or(0);
     let bytes_max = bytes_max.min(session.fetch_bytes_max);
     let bytes_max = quota.map_or(bytes_max, |quota| quota.bytes_max.min(bytes_max));
-    let wanted = resolve(&replicas.cluster, session, session_id, fetching.wanted);
-    let mut found = wait(replicas, session, &request, &wanted, bytes_max).await;
+    let mut found = wait(replicas, session, &request, &requested, bytes_max).await;
 
     let mut limit = RemainingLimit::new(bytes_max, FirstBatch::Always);
     let mut turn = None;
@@ -74,7 +71,7 @@ pub async fn answer(
     let mut planned = planned_bytes(&found, bytes_max).await;
     let Some(permit) = session.limits.acquire_records(planned).await else {
         // The connection has ended, so the response won't be sent.
-        return without_records(topics.into_response(session_id));
+        return without_records(topics.into_response(requested.session_id));
     };
     let mut hold = ResponseHold {
         permit: Some(permit),
@@ -86,15 +83,15 @@ pub async fn answer(
         if share < planned.min(limit.bytes_left) {
             // Plans depend on their limit: they skip empty batches that would use it up.
             (request.min_bytes, limit.bytes_left) = (0, share);
-            found = Box::pin(wait(replicas, session, &request, &wanted, share)).await;
+            found = Box::pin(wait(replicas, session, &request, &requested, share)).await;
             planned = planned_bytes(&found, share).await;
         }
         lease.reserve(planned).await;
     }
-    let mut reading = Reading::new(isolation, wanted.len());
-    for (wanted, found) in wanted.iter().zip(found) {
-        let found = found.and_then(|reply| wanted.readable(session).map(|_| reply));
-        reading.add(wanted.key.partition, found);
+    let mut reading = Reading::new(isolation_of(request.isolation_level));
+    let rights = Vec::from_iter(requested.readable_topics(session));
+    for ((wanted, right), found) in requested.with_topics(&rights).zip(found) {
+        reading.add(wanted, found.and_then(|reply| right.clone().map(|_| reply)));
     }
     let delivery = match session.is_tls {
         true => Delivery::FromMemory,
@@ -102,12 +99,16 @@ pub async fn answer(
     };
     let partitions = reading.run(limit, delivery, &mut hold).await;
     let mut leaders = CurrentLeaders::new(&replicas.cluster, session);
-    for (wanted, mut data) in wanted.iter().zip(partitions) {
-        let key = &wanted.key;
-        data.current_leader =
-            leaders.after_error(data.error_code, &key.topic, key.topic_id, key.partition);
-        let mut state = session.fetch_session.state.borrow_mut();
-        if state.must_report(session_id, kind, key, partition_result(&data)) {
+    for (wanted, mut data) in partitions {
+        let (key, result) = (&wanted.key, partition_result(&data));
+        if wanted.is_news(result) {
+            data.current_leader =
+                leaders.after_error(data.error_code, &key.topic, key.topic_id, key.partition);
+            session
+                .fetch_session
+                .state
+                .borrow_mut()
+                .report(requested.session_id, key, result);
             topics.push(key, data);
         }
     }
@@ -116,7 +117,7 @@ pub async fn answer(
     }
     let response = Response {
         node_endpoints: leaders.into_endpoints(),
-        ..topics.into_response(session_id)
+        ..topics.into_response(requested.session_id)
     };
     crate::Answer {
         response: response.into(),
@@ -217,6 +218,11 @@ impl Topics {
 
     fn push(&mut self, key: &FetchKey, data: PartitionData) {
         let topics = &mut self.topics;
+        if let Some(last) = topics.last_mut()
+            && (&*last.topic, last.topic_id) == (&*key.topic, key.topic_id)
+        {
+            return last.partitions.push(data);
+        }
         let place = self.places.entry((key.topic.clone(), key.topic_id));
         let place = *place.or_insert_with(|| {
             topics.push(FetchableTopicResponse {

@@ -1,20 +1,23 @@
 //! Plans the reads of a Fetch request, and waits until there is enough to read.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::{join_all, pending, select_all};
+use futures_util::future::{FutureExt, join_all, pending, select_all};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 
 use super::isolation_of;
-use super::requested::{RequestedPartition, Rights};
+use super::requested::{Requested, Rights};
 use crate::{Replicas, Session, wait_time};
 use klamm_actors::partition::{
-    FirstBatch, PlannedRead, Rack, Read, ReadFrom, ReadReply, ReadableBytes, Reader,
+    Directory, FirstBatch, LocalTopic, PlannedRead, Rack, Read, ReadFrom, ReadReply, ReadableBytes,
+    Reader,
 };
 use klamm_actors::tier::{PendingDownload, TieredLog};
+use klamm_engine::fetch_session::WantedPartition;
+use klamm_engine::metadata::MetadataImage;
 use klamm_model::{ErrorCode, Isolation, Offset, Operation, Refusal};
 use klamm_protocol::fetch::Request;
 use klamm_record::BatchHeader;
@@ -24,14 +27,14 @@ use klamm_record::BatchHeader;
 const DOWNLOAD_WAIT: Duration = Duration::from_secs(5);
 
 /// The plan for a partition, or the reason why it can't be read.
-type PlanResult = Result<ReadReply, Refusal>;
+pub(super) type PlanResult = Result<ReadReply, Refusal>;
 
 /// Waits until there is enough to read, or until the timeout. `bytes_max` is the limit for the whole response.
 pub(super) async fn wait(
     replicas: &Replicas,
     session: &Session,
     request: &Request,
-    wanted: &[RequestedPartition],
+    requested: &Requested,
     bytes_max: usize,
 ) -> Vec<PlanResult> {
     let began = Instant::now();
@@ -54,7 +57,7 @@ pub(super) async fn wait(
     };
     loop {
         let rights = Rights::now(session);
-        let found = round.plan_all(wanted).await;
+        let found = round.plan_all(requested).await;
         let downloads = round.downloads.take();
         let needs_download = !downloads.is_empty()
             && (request.max_wait_ms <= 0 || bytes_min == 0)
@@ -92,6 +95,14 @@ fn fail_downloads(mut found: Vec<PlanResult>) -> Vec<PlanResult> {
     found
 }
 
+/// A topic that the caller may read.
+struct Topic<'a> {
+    name: &'a str,
+    local: Option<&'a LocalTopic>,
+    /// Only a read of a replica that exists counts as an access.
+    is_audited: Cell<bool>,
+}
+
 /// One round of planning all partitions.
 struct Round<'a> {
     replicas: &'a Replicas,
@@ -108,51 +119,85 @@ struct Round<'a> {
 
 impl<'a> Round<'a> {
     /// Sends messages only to the replicas that may have something to read.
-    async fn plan_all(&self, wanted: &[RequestedPartition]) -> Vec<PlanResult> {
-        let (mut known, mut questions) = (Vec::with_capacity(wanted.len()), Vec::new());
-        for wanted in wanted {
-            let log = match self.log(wanted) {
+    async fn plan_all(&self, requested: &Requested) -> Vec<PlanResult> {
+        let (mut found, questions) = self.plan_at_once(requested);
+        for (index, answer) in join_all(questions).await {
+            found[index] = answer;
+        }
+        found
+    }
+
+    /// Returns a result for each partition, and the questions to replicas. An answer replaces the result with its index.
+    fn plan_at_once(
+        &self,
+        requested: &Requested,
+    ) -> (
+        Vec<PlanResult>,
+        Vec<impl Future<Output = (usize, PlanResult)>>,
+    ) {
+        let mut found = Vec::with_capacity(requested.partitions.len());
+        let mut questions = Vec::new();
+        let directory = self.replicas.partitions.current();
+        let image = self.replicas.cluster.image();
+        let topics = requested.readable_topics(self.session);
+        let topics = Vec::from_iter(topics.map(|name| self.topic(name?, &directory, &image)));
+        for (wanted, topic) in requested.with_topics(&topics) {
+            let log = match self.log(topic, wanted.key.partition) {
                 Ok(log) => log,
                 Err(refusal) => {
-                    known.push(Some(Err(refusal)));
+                    found.push(Err(refusal));
                     continue;
                 }
             };
             let is_behind = self.is_first && log.replica.gauges().has_acknowledged_unsynced();
             let mut read = self.read(wanted, wanted.ask.fetch_offset);
-            let reply = if is_behind {
-                None
-            } else {
-                log.read_at_end(&mut read)
-            };
-            if reply.is_none() {
-                questions.push(self.plan(log, wanted, read, is_behind));
+            if !is_behind && let Some(reply) = log.read_at_end(&mut read) {
+                found.push(Ok(reply));
+                continue;
             }
-            known.push(reply.map(Ok));
+            let (index, question) = (found.len(), self.plan(log, wanted, read, is_behind));
+            questions.push(question.map(move |answer| (index, answer)));
+            found.push(Err(ErrorCode::UnknownServerError.into()));
         }
-        let mut answers = join_all(questions).await.into_iter();
-        known
-            .into_iter()
-            .filter_map(|known| known.or_else(|| answers.next()))
-            .collect()
+        (found, questions)
     }
 
-    /// The partition's log, if the caller may read it.
-    fn log(&self, wanted: &RequestedPartition) -> Result<TieredLog<'a>, Refusal> {
-        let Round {
-            replicas, session, ..
-        } = self;
-        let name = wanted.readable(session)?;
-        (replicas.cluster).check_not_private(session, Operation::Read, name)?;
-        let log = replicas.log(name, wanted.key.partition)?;
-        session.guard.audit_access(Operation::Read, name);
-        Ok(log)
+    /// This broker's replicas of a topic, unless that is private.
+    fn topic<'t>(
+        &self,
+        name: &'t str,
+        directory: &'t Directory,
+        image: &MetadataImage,
+    ) -> Result<Topic<'t>, Refusal> {
+        (self.replicas.cluster).check_not_private(self.session, Operation::Read, name)?;
+        let (local, is_audited) = (directory.topic_of(image, name), Cell::new(false));
+        Ok(Topic {
+            name,
+            local,
+            is_audited,
+        })
+    }
+
+    fn log(
+        &self,
+        topic: &Result<Topic<'_>, Refusal>,
+        partition: i32,
+    ) -> Result<TieredLog<'a>, Refusal> {
+        let topic = topic.as_ref().map_err(Clone::clone)?;
+        let replica = topic
+            .local
+            .and_then(|local| local.partitions.get(&partition));
+        let replica = replica.ok_or_else(|| self.replicas.no_replica(topic.name, partition))?;
+        if !topic.is_audited.replace(true) {
+            self.session.guard.audit_access(Operation::Read, topic.name);
+        }
+        Ok(self.replicas.tiers.log(replica.clone()))
     }
 
     async fn plan(
         &self,
         log: TieredLog<'a>,
-        wanted: &RequestedPartition,
+        wanted: &WantedPartition,
         read: Read,
         is_behind: bool,
     ) -> PlanResult {
@@ -176,7 +221,7 @@ impl<'a> Round<'a> {
     async fn plan_records(
         &self,
         log: &TieredLog<'a>,
-        wanted: &RequestedPartition,
+        wanted: &WantedPartition,
         mut read: Read,
     ) -> PlanResult {
         loop {
@@ -193,7 +238,7 @@ impl<'a> Round<'a> {
         }
     }
 
-    fn read(&self, wanted: &RequestedPartition, offset: Offset) -> Read {
+    fn read(&self, wanted: &WantedPartition, offset: Offset) -> Read {
         let bytes_max = usize::try_from(wanted.ask.partition_max_bytes).unwrap_or(0);
         Read {
             current_leader_epoch: wanted.ask.current_leader_epoch,

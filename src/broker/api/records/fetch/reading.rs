@@ -6,12 +6,14 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 
 use super::empty_batches::without_empty_batches;
+use super::planning::PlanResult;
 use super::refused;
 use crate::response_memory::{EvictedRecords, RecordSource, ResponseHold};
 use klamm_actors::partition::{
     AbortedTransactions, Batches, Delivery, FirstBatch, PlannedRead, ReadFrom, ReadReply,
     ReadSource,
 };
+use klamm_engine::fetch_session::{PartitionResult, WantedPartition};
 use klamm_model::{ErrorCode, Isolation, Refusal};
 use klamm_protocol::Records;
 use klamm_protocol::fetch::{AbortedTransaction, PartitionData};
@@ -55,10 +57,10 @@ impl RemainingLimit {
     }
 }
 
-/// The partitions of a response, in the order of the request.
-pub(super) struct Reading {
+/// The partitions that may have news for the client, in the order of the request.
+pub(super) struct Reading<'a> {
     isolation: Isolation,
-    partitions: Vec<PartitionData>,
+    partitions: Vec<(&'a WantedPartition, PartitionData)>,
     pending: VecDeque<PendingRead>,
 }
 
@@ -91,19 +93,25 @@ impl PendingRead {
     }
 }
 
-impl Reading {
-    pub fn new(isolation: Isolation, partitions: usize) -> Reading {
+impl<'a> Reading<'a> {
+    pub fn new(isolation: Isolation) -> Reading<'a> {
         Reading {
             isolation,
-            partitions: Vec::with_capacity(partitions),
+            partitions: Vec::new(),
             pending: VecDeque::new(),
         }
     }
 
-    pub fn add(&mut self, partition: i32, reply: Result<ReadReply, Refusal>) {
+    pub fn add(&mut self, wanted: &'a WantedPartition, reply: PlanResult) {
+        let partition = wanted.key.partition;
         let reply = match reply {
+            Ok(reply) if is_unchanged(wanted, &reply) => return,
             Ok(reply) => reply,
-            Err(refusal) => return self.partitions.push(refused(partition, refusal.code)),
+            Err(refusal) => {
+                return self
+                    .partitions
+                    .push((wanted, refused(partition, refusal.code)));
+            }
         };
         let mut data = PartitionData {
             high_watermark: reply.high_watermark,
@@ -123,7 +131,7 @@ impl Reading {
             Ok(ReadFrom::Replica(replica)) => data.preferred_read_replica = replica,
             Err(refusal) => data.error_code = refusal.code,
         }
-        self.partitions.push(data);
+        self.partitions.push((wanted, data));
     }
 
     pub async fn run(
@@ -131,20 +139,33 @@ impl Reading {
         mut limit: RemainingLimit,
         delivery: Delivery,
         hold: &mut ResponseHold,
-    ) -> Vec<PartitionData> {
+    ) -> Vec<(&'a WantedPartition, PartitionData)> {
         while let count @ 1.. = limit.independent(&self.pending) {
             let reads = self
                 .pending
                 .drain(..count)
                 .map(|read| read.carry_out(limit, delivery));
             for read in join_all(reads).await {
-                let data = &mut self.partitions[read.index];
+                let (_, data) = &mut self.partitions[read.index];
                 read.fill_in(data, self.isolation, hold);
                 limit.charge(data.records.0.len());
             }
         }
         self.partitions
     }
+}
+
+/// Whether the client already knows all that the reply says. That holds for most partitions of a session.
+fn is_unchanged(wanted: &WantedPartition, reply: &ReadReply) -> bool {
+    let result = PartitionResult {
+        error_code: ErrorCode::None,
+        high_watermark: reply.high_watermark,
+        last_stable_offset: reply.last_stable_offset,
+        log_start_offset: reply.log_start_offset,
+        has_records: false,
+        has_preferred_replica: false,
+    };
+    matches!(reply.found, Ok(ReadFrom::Nowhere)) && !wanted.is_news(result)
 }
 
 impl FinishedRead {

@@ -1,72 +1,108 @@
 //! The partitions of a Fetch request: the names of their topics, and whether the caller may read them.
+//!
+//! A consumer may ask for a thousand partitions each time that one has a record. So whatever depends only on the topic is
+//! done once for each topic.
 
-use std::collections::HashSet;
+use std::collections::HashMap;
 use std::future::pending;
 use std::sync::Arc;
 
+use foldhash::{HashSet, HashSetExt};
 use tokio::sync::watch;
 
 use crate::{Cluster, Session};
 use klamm_engine::access::Access;
-use klamm_engine::fetch_session::{FetchKey, PartitionFetch};
-use klamm_model::{ErrorCode, Operation, Refusal, Resource};
+use klamm_engine::fetch_session::{FetchKey, FetchPlan, WantedPartition};
+use klamm_model::{ErrorCode, Operation, Refusal, Resource, TopicId};
 
-/// A requested partition.
-pub(super) struct RequestedPartition {
-    pub key: FetchKey,
-    pub ask: PartitionFetch,
-    /// The topic's name, or the reason why the topic isn't read.
-    name: Result<Arc<str>, Refusal>,
+/// The partitions that a request wants, including those of its session.
+pub(super) struct Requested {
+    pub session_id: i32,
+    pub partitions: Vec<WantedPartition>,
+    /// For each partition, its topic's index in `topics`.
+    topic_indexes: Vec<usize>,
+    /// Each topic's name, or the reason why it isn't read.
+    topics: Vec<Result<Arc<str>, Refusal>>,
 }
 
-impl RequestedPartition {
-    /// The topic's name, if the caller may still read it. The right can end while the request waits.
-    pub fn readable(&self, session: &Session) -> Result<&str, Refusal> {
-        let name = self.name.as_deref().map_err(Clone::clone)?;
-        if session.guard.enforces_acls() {
-            session.require(Operation::Read, Resource::topic(name))?;
+impl Requested {
+    /// Looks up the topics. A repeated partition gets an error.
+    pub fn resolve(cluster: &Cluster, session: &Session, plan: FetchPlan) -> Requested {
+        let FetchPlan { session_id, wanted } = plan;
+        let (mut topics, mut topic_indexes) = (Vec::new(), Vec::with_capacity(wanted.len()));
+        let mut indexes = HashMap::new();
+        let mut seen = HashSet::with_capacity(wanted.len());
+        for run in wanted.chunk_by(|first, next| naming(&first.key) == naming(&next.key)) {
+            let found = name_of(cluster, session, &run[0].key);
+            let mut add = |topic| {
+                topics.push(topic);
+                topics.len() - 1
+            };
+            let index = match &found {
+                Ok(name) => *indexes
+                    .entry(name.clone())
+                    .or_insert_with(|| add(found.clone())),
+                Err(_) => add(found.clone()),
+            };
+            for WantedPartition { key, .. } in run {
+                if let (Ok(name), None) = (&found, &key.known_as)
+                    && key.topic_id != TopicId::NONE
+                {
+                    let mut state = session.fetch_session.state.borrow_mut();
+                    state.set_known_name(session_id, key, name);
+                }
+                topic_indexes.push(
+                    match found.is_err() || seen.insert((index, key.partition)) {
+                        true => index,
+                        false => add(Err(ErrorCode::InvalidRequest.into())),
+                    },
+                );
+            }
         }
-        Ok(name)
+        Requested {
+            session_id,
+            partitions: wanted,
+            topic_indexes,
+            topics,
+        }
+    }
+
+    /// Each topic's name, if the caller may still read it. The right can end while the request waits.
+    pub fn readable_topics(
+        &self,
+        session: &Session,
+    ) -> impl Iterator<Item = Result<&str, Refusal>> {
+        self.topics.iter().map(|topic| {
+            let name = topic.as_deref().map_err(Clone::clone)?;
+            if session.guard.enforces_acls() {
+                session.require(Operation::Read, Resource::topic(name))?;
+            }
+            Ok(name)
+        })
+    }
+
+    /// Each partition with its topic's entry in a list that has the order of [`Self::readable_topics`].
+    pub fn with_topics<'t, T>(
+        &self,
+        topics: &'t [T],
+    ) -> impl Iterator<Item = (&WantedPartition, &'t T)> {
+        let topics = self.topic_indexes.iter().map(|index| &topics[*index]);
+        self.partitions.iter().zip(topics)
     }
 }
 
-/// Looks up the topics. A repeated partition gets an error.
-pub(super) fn resolve(
-    cluster: &Cluster,
-    session: &Session,
-    session_id: i32,
-    wanted: Vec<(FetchKey, PartitionFetch)>,
-) -> Vec<RequestedPartition> {
-    let mut named = HashSet::new();
-    let resolved = wanted.into_iter().map(|(key, ask)| {
-        let name = name_of(cluster, session, session_id, &key);
-        let name = name.and_then(|name| match named.insert((name.clone(), key.partition)) {
-            true => Ok(name),
-            false => Err(ErrorCode::InvalidRequest.into()),
-        });
-        RequestedPartition { key, ask, name }
-    });
-    resolved.collect()
+/// All that [`name_of`] depends on.
+fn naming(key: &FetchKey) -> (TopicId, &Arc<str>, &Option<Arc<str>>) {
+    (key.topic_id, &key.topic, &key.known_as)
 }
 
-fn name_of(
-    cluster: &Cluster,
-    session: &Session,
-    session_id: i32,
-    key: &FetchKey,
-) -> Result<Arc<str>, Refusal> {
+fn name_of(cluster: &Cluster, session: &Session, key: &FetchKey) -> Result<Arc<str>, Refusal> {
     let found = session
         .guard
         .require_topic(Operation::Read, &key.topic, key.topic_id);
     match (found, &key.known_as) {
         (Ok(None), _) => Ok(key.topic.clone()),
-        (Ok(Some(name)), Some(_)) => Ok(name.into()),
-        (Ok(Some(name)), None) => {
-            let name = Arc::from(name);
-            let mut state = session.fetch_session.state.borrow_mut();
-            state.set_known_name(session_id, key, &name);
-            Ok(name)
-        }
+        (Ok(Some(name)), _) => Ok(name.into()),
         (Err(refusal), Some(name)) if refusal.code == ErrorCode::UnknownTopicId => {
             session.require(Operation::Read, Resource::topic(name))?;
             match cluster.image().topic_by_name(name) {
