@@ -54,8 +54,8 @@ pub use messages::{
     EpochEnd, FindEpochEnd, FindOffset, Rack, Read, ReadFrom, ReadReply, Reader,
 };
 pub use planned_read::{
-    AbortedTransactions, Batches, Delivery, FirstBatch, PlannedRead, ReadSource, ReadableBytes,
-    VerifiedBatches, VerifiedRange,
+    AbortedTransactions, Batches, ChunkChecksum, Delivery, FirstBatch, PlannedRead, ReadSource,
+    ReadableBytes, VerifiedBatches, VerifiedRange,
 };
 pub use receiver::{ReplicationReceiver, follow_links};
 pub use replica::PartitionGauges;

@@ -13,7 +13,9 @@ use klamm_storage::fs::File;
 use klamm_storage::log::{Extent, LogError, ReadPlan};
 
 pub use klamm_storage::fs::VerifiedRange;
-pub use klamm_storage::log::{AbortedTransactions, FirstBatch, ReadableBytes, VerifiedBatches};
+pub use klamm_storage::log::{
+    AbortedTransactions, ChunkChecksum, FirstBatch, ReadableBytes, VerifiedBatches,
+};
 
 /// How a connection can send batches.
 #[derive(Clone, Copy, PartialEq)]

@@ -83,7 +83,9 @@ pub use files::{Excerpt, Fingerprints, Gap, Known, LogFiles, Patch, Scan, Source
 pub use inspect::{BadBytes, InspectedBatch, inspect};
 pub use klamm_model::TimestampedOffset;
 pub use producer_state::ActiveProducer;
-pub use read::{Extent, FirstBatch, ReadPlan, ReadableBytes, Verification, VerifiedBatches};
+pub use read::{
+    ChunkChecksum, Extent, FirstBatch, ReadPlan, ReadableBytes, Verification, VerifiedBatches,
+};
 pub use recovery::Expected;
 pub use reset::{FirstSegment, ResetJob};
 pub use retention::RemovalJob;

@@ -6,6 +6,7 @@
 //! that starts at the damage fails, with the file and the position.
 
 mod bounds;
+mod chunks;
 mod drop_behind;
 mod extent;
 mod hints;
@@ -31,6 +32,7 @@ use crate::fs::{File, Generation};
 use klamm_model::{DirectIo, Offset};
 
 pub use bounds::FirstBatch;
+pub use chunks::ChunkChecksum;
 pub use extent::{Extent, ReadableBytes};
 pub(super) use hints::ReadHints;
 pub use verify::{Verification, VerifiedBatches};

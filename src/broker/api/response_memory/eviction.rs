@@ -12,11 +12,10 @@ use std::{io, iter, mem};
 use bytes::Bytes;
 use prometheus::{IntCounter, register_int_counter};
 
-use klamm_actors::partition::{ReadSource, VerifiedBatches, VerifiedRange};
-use klamm_record::checksum::crc32c;
+use klamm_actors::partition::{ChunkChecksum, ReadSource, VerifiedBatches, VerifiedRange};
 
 /// How much is read again at once. A slow client's connection holds one chunk.
-const CHUNK_BYTES: usize = VerifiedBatches::CHUNK_BYTES;
+const CHUNK_BYTES: usize = ChunkChecksum::BYTES;
 
 static EVICTED_BYTES: LazyLock<Option<IntCounter>> = LazyLock::new(|| {
     register(
@@ -71,7 +70,7 @@ impl RecordSources {
         let mut evicted = EvictedRecords {
             read,
             ranges: VecDeque::new(),
-            checksums: unsent.chunks(CHUNK_BYTES).map(crc32c).collect(),
+            checksums: unsent.chunks(CHUNK_BYTES).map(ChunkChecksum::of).collect(),
             sent: 0,
             verified: None,
         };
@@ -99,7 +98,7 @@ pub struct EvictedRecords {
     read: ReadSource,
     ranges: VecDeque<Range<usize>>,
     /// One for each chunk.
-    checksums: VecDeque<u32>,
+    checksums: VecDeque<ChunkChecksum>,
     /// How much of the first chunk was sent from the file.
     sent: usize,
     /// Set while the rest can be sent from the file. There is one range then.
@@ -190,7 +189,8 @@ impl EvictedRecords {
             }
             chunk.append(&mut self.read.read(range.start..end).await?);
         }
-        match self.checksums.pop_front() == Some(crc32c(&chunk)) {
+        let checksum = self.checksums.pop_front();
+        match checksum.is_some_and(|checksum| checksum.matches(&chunk)) {
             true => Ok(Bytes::from(chunk).slice(mem::take(&mut self.sent)..)),
             false => Err(io::Error::other("the log was truncated or damaged")),
         }

@@ -8,11 +8,11 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use super::super::read_buffers::Buffer;
+use super::chunks::{ChunkChecksum, Chunks};
 use super::{OffsetPosition, ReadPlan, SegmentRead};
 use crate::fs::{File, VerifiedRange};
 use klamm_model::{Offset, lock};
 use klamm_record::BatchHeader;
-use klamm_record::checksum::crc32c_append;
 
 const BUFFER_BYTES: usize = 128 << 10;
 /// Less is cheaper to copy.
@@ -27,13 +27,8 @@ pub struct VerifiedBatches {
     pub bytes: usize,
     /// From the first one's base offset to the last one's end.
     pub offsets: Range<Offset>,
-    /// The CRC-32C of each [`Self::CHUNK_BYTES`], for checking them if they have to be read again.
-    pub checksums: Vec<u32>,
-}
-
-impl VerifiedBatches {
-    /// How much one of the checksums covers.
-    pub const CHUNK_BYTES: usize = 32 << 10;
+    /// For checking them if they have to be read again.
+    pub checksums: Vec<ChunkChecksum>,
 }
 
 /// A verification in progress. It can begin in the page cache, and continue on a thread that may wait for the disk.
@@ -46,9 +41,8 @@ pub struct Verification {
     next: OffsetPosition,
     /// The header of the batch at `next` and its checksum so far, once a part of it was read.
     current: Option<(BatchHeader, u32)>,
-    /// How much was read from `first` on.
-    bytes: usize,
-    checksums: Vec<u32>,
+    /// What was read from `first` on.
+    chunks: Chunks,
     outcome: Option<Outcome>,
 }
 
@@ -60,7 +54,7 @@ enum Outcome {
 
 impl SegmentRead {
     pub(super) fn is_large(&self) -> bool {
-        self.bytes_max().min(self.bytes_to_read()) >= BYTES_MIN
+        self.chunks.bytes_max().min(self.chunks.bytes_to_read()) >= BYTES_MIN
     }
 }
 
@@ -80,8 +74,7 @@ impl ReadPlan {
             first: start,
             next: start,
             current: None,
-            bytes: 0,
-            checksums: Vec::new(),
+            chunks: Chunks::default(),
             outcome: None,
         })
     }
@@ -99,7 +92,7 @@ impl Verification {
         if self.outcome.is_none() {
             self.run(|file, buffer, position| file.read_at(buffer, position).ok());
         }
-        if self.outcome != Some(Outcome::Verified) || self.bytes < VerifiedBatches::CHUNK_BYTES {
+        if self.outcome != Some(Outcome::Verified) || self.chunks.bytes < ChunkChecksum::BYTES {
             return None;
         }
         self.plan
@@ -113,14 +106,14 @@ impl Verification {
                 verified_at: self.began,
                 _pin: self.pin,
             },
-            bytes: self.bytes,
+            bytes: self.chunks.bytes,
             offsets: self.first.offset..self.next.offset,
-            checksums: self.checksums,
+            checksums: self.chunks.checksums,
         })
     }
 
     fn position(&self) -> u64 {
-        self.first.position + self.bytes as u64
+        self.first.position + self.chunks.bytes as u64
     }
 
     /// Continues until there is an outcome, or `read` returns too little.
@@ -176,14 +169,14 @@ impl Verification {
             self.first = self.next;
             return ControlFlow::Continue(());
         }
-        if !plan.bounds.takes(&header, self.bytes) {
+        if !plan.bounds.takes(&header, self.chunks.bytes) {
             return ControlFlow::Break(Outcome::Verified);
         }
         if header.record_count <= 0 || plan.segment.check_epoch(&header).is_err() {
             return ControlFlow::Break(Outcome::NeedsOrdinaryRead);
         }
         self.current = Some((header, 0));
-        self.add(&bytes[..BatchHeader::CRC_FROM]);
+        self.chunks.add(&bytes[..BatchHeader::CRC_FROM], 0);
         ControlFlow::Continue(())
     }
 
@@ -195,8 +188,7 @@ impl Verification {
     ) -> ControlFlow<Outcome> {
         let missing = header.size() - (self.position() - self.next.position) as usize;
         let part = &bytes[..missing.min(bytes.len())];
-        let crc = crc32c_append(crc, part);
-        self.add(part);
+        let crc = self.chunks.add(part, crc);
         if part.len() < missing {
             self.current = Some((header, crc));
         } else if crc == header.crc {
@@ -213,18 +205,5 @@ impl Verification {
             offset: header.next_offset(),
             position: self.next.position + header.size() as u64,
         };
-    }
-
-    /// Adds bytes to the checksums of the chunks.
-    fn add(&mut self, mut bytes: &[u8]) {
-        while !bytes.is_empty() {
-            let filled = self.bytes % VerifiedBatches::CHUNK_BYTES;
-            let (part, rest) =
-                bytes.split_at(bytes.len().min(VerifiedBatches::CHUNK_BYTES - filled));
-            let crc = self.checksums.pop_if(|_| filled > 0).unwrap_or(0);
-            self.checksums.push(crc32c_append(crc, part));
-            self.bytes += part.len();
-            bytes = rest;
-        }
     }
 }

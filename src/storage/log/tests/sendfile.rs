@@ -10,7 +10,6 @@ use tempfile::TempDir;
 use super::*;
 use klamm_model::{DirectIo, lock};
 use klamm_platform::platform;
-use klamm_record::checksum::crc32c;
 
 /// A truncation in one test would stop the sends of the others.
 static TURN: Mutex<()> = Mutex::new(());
@@ -46,6 +45,17 @@ fn verify(plan: &ReadPlan) -> Option<VerifiedBatches> {
     verification.finish()
 }
 
+fn assert_covers(verified: &VerifiedBatches, read: &[u8]) {
+    let chunks = read.chunks(ChunkChecksum::BYTES);
+    assert_eq!(
+        (verified.bytes, verified.checksums.len()),
+        (read.len(), chunks.len())
+    );
+    for (checksum, chunk) in verified.checksums.iter().zip(chunks) {
+        assert!(checksum.matches(chunk) && !checksum.matches(&chunk[1..]));
+    }
+}
+
 /// Fills a socket, and returns its other end.
 fn send_some(batches: &mut VerifiedBatches) -> UnixStream {
     let (sender, receiver) = UnixStream::pair().unwrap();
@@ -74,12 +84,7 @@ fn a_verification_covers_exactly_what_a_read_returns() {
             log.active.file.evict(0..log.active.size);
             let plan = plan(&log, from, bytes_max);
             let (verified, read) = (verify(&plan).unwrap(), plan.read().unwrap());
-            let checksums = Vec::from_iter(read.chunks(VerifiedBatches::CHUNK_BYTES).map(crc32c));
-            assert_eq!(
-                (verified.bytes, verified.checksums),
-                (read.len(), checksums),
-                "{from}"
-            );
+            assert_covers(&verified, &read);
             assert_eq!(verified.offsets.start, Offset(from - from % 2));
         }
     }
