@@ -151,7 +151,7 @@ impl PlannedRead {
 
     async fn verify(&self) -> Option<VerifiedBatches> {
         let mut verification = self.plan.verification()?;
-        match verification.run_cached() {
+        match verification.reuse() || verification.run_cached() {
             true => verification.finish(),
             false => spawn_blocking(move || verification.finish()).await.ok()?,
         }

@@ -42,8 +42,8 @@ pub use faulty::{FaultyFs, Io};
 pub use random::Random;
 pub(crate) use real::drop_cache;
 pub use real::{RealFs, RemovedFile, free_in_background, written_bytes};
-pub(crate) use send::Generation;
 pub use send::VerifiedRange;
+pub(crate) use send::{Generation, VERIFIED_FOR};
 
 use klamm_model::Timestamp;
 

@@ -14,7 +14,7 @@ use super::File;
 use klamm_platform::platform;
 
 /// After this time, pages may have been evicted and read from the disk again by somebody else.
-const VERIFIED_FOR: Duration = Duration::from_secs(1);
+pub(crate) const VERIFIED_FOR: Duration = Duration::from_secs(1);
 
 /// Locked for reading during each send. Truncations are rare, so one number serves all files.
 static GENERATION: RwLock<Generation> = RwLock::new(Generation(0));

@@ -13,6 +13,7 @@ mod hints;
 mod in_memory;
 mod kept_file;
 mod planned_segment;
+mod recent;
 mod search;
 mod segment_read;
 mod tail_cache;

@@ -49,6 +49,11 @@ pub trait Platform: Sync {
         None
     }
 
+    /// Whether all of a range is known to be in the page cache.
+    fn is_cached(&self, _file: &File, _range: Range<u64>) -> bool {
+        false
+    }
+
     /// Reads from the disk, and leaves the page cache as it is. `None` if that isn't possible here. `position` is a
     /// multiple of 4 KiB, and no other thread uses this descriptor.
     fn read_direct(

@@ -70,6 +70,12 @@ impl Platform for Linux {
         Some(cached_pages(file, &range)? * raw::page_bytes() as u64)
     }
 
+    fn is_cached(&self, file: &File, range: Range<u64>) -> bool {
+        let page_bytes = raw::page_bytes() as u64;
+        let pages = range.end.div_ceil(page_bytes) - range.start / page_bytes;
+        cached_pages(file, &range) == Some(pages)
+    }
+
     fn read_direct(
         &self,
         file: &File,
@@ -123,9 +129,7 @@ impl Platform for Linux {
         mut range: Range<u64>,
         socket: BorrowedFd<'_>,
     ) -> io::Result<usize> {
-        let page_bytes = raw::page_bytes() as u64;
-        let pages = range.end.div_ceil(page_bytes) - range.start / page_bytes;
-        if cached_pages(file, &range) != Some(pages) {
+        if !self.is_cached(file, range.clone()) {
             return Ok(0);
         }
         let bytes = (range.end - range.start) as usize;

@@ -8,6 +8,7 @@ use bytes::Bytes;
 
 use super::super::read_buffers::Buffer;
 use super::drop_behind::DropBehind;
+use super::recent::RecentVerifications;
 use super::{OffsetPosition, ReadBounds};
 use klamm_model::{Offset, lock};
 
@@ -23,6 +24,7 @@ pub(in super::super) struct ReadHints {
     ends: Mutex<Vec<(Offset, OffsetPosition)>>,
     last_read: Mutex<Option<FinishedRead>>,
     pub(super) drop_behind: Mutex<DropBehind>,
+    pub(super) verifications: Mutex<RecentVerifications>,
 }
 
 /// The checked batches of a read, for as long as somebody still holds them.

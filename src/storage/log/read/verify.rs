@@ -9,14 +9,18 @@ use std::time::Instant;
 
 use super::super::read_buffers::Buffer;
 use super::chunks::{ChunkChecksum, Chunks};
-use super::{OffsetPosition, ReadPlan, SegmentRead};
+use super::recent::{Key, Progress};
+use super::{OffsetPosition, ReadBounds, ReadPlan, SegmentRead};
 use crate::fs::{File, VerifiedRange};
-use klamm_model::{Offset, lock};
+use klamm_model::{Offset, Timestamp, lock};
+use klamm_platform::platform;
 use klamm_record::BatchHeader;
 
 const BUFFER_BYTES: usize = 128 << 10;
 /// Less is cheaper to copy.
 const BYTES_MIN: usize = 128 << 10;
+/// The times of files are coarse, so a write that follows another sooner than this may not change them.
+const UNMODIFIED_MS_MIN: i64 = 50;
 
 /// Valid batches with records, which are still in their file.
 #[derive(Debug)]
@@ -36,13 +40,11 @@ pub struct Verification {
     plan: SegmentRead,
     began: Instant,
     pin: Arc<()>,
-    /// The first batch to serve, and the one after those that are verified.
-    first: OffsetPosition,
-    next: OffsetPosition,
-    /// The header of the batch at `next` and its checksum so far, once a part of it was read.
+    /// `None` if other readers can't use the result.
+    key: Option<Key>,
+    progress: Progress,
+    /// The header of the next batch and its checksum so far, once a part of it was read.
     current: Option<(BatchHeader, u32)>,
-    /// What was read from `first` on.
-    chunks: Chunks,
     outcome: Option<Outcome>,
 }
 
@@ -54,7 +56,17 @@ enum Outcome {
 
 impl SegmentRead {
     pub(super) fn is_large(&self) -> bool {
-        self.chunks.bytes_max().min(self.chunks.bytes_to_read()) >= BYTES_MIN
+        self.bytes_max().min(self.bytes_to_read()) >= BYTES_MIN
+    }
+
+    fn key(&self) -> Option<Key> {
+        let modified = self.segment.file.modified().ok()?;
+        let upper = self.bounds.upper.min(self.segment.end);
+        let bounds = ReadBounds {
+            upper,
+            ..self.bounds
+        };
+        (Timestamp::now() - modified > UNMODIFIED_MS_MIN).then_some(Key { bounds, modified })
     }
 }
 
@@ -71,16 +83,37 @@ impl ReadPlan {
             plan: read.clone(),
             began: Instant::now(),
             pin: lock(&read.hints.drop_behind).pin(segment.base, start.position)?,
-            first: start,
-            next: start,
+            key: read.key(),
+            progress: Progress {
+                first: start,
+                next: start,
+                chunks: Chunks::default(),
+            },
             current: None,
-            chunks: Chunks::default(),
             outcome: None,
         })
     }
 }
 
 impl Verification {
+    /// Takes over the result of another reader's verification, if the pages are still those that it has checked. Returns
+    /// whether that has ended this verification. It reads nothing.
+    pub fn reuse(&mut self) -> bool {
+        let recent = &self.plan.hints.verifications;
+        self.began = Instant::now();
+        let Some(earlier) = self.key.and_then(|key| lock(recent).find(key, self.began)) else {
+            return false;
+        };
+        let positions = earlier.first.position..earlier.next.position;
+        let file = self.plan.segment.file.sendable_below(positions.end);
+        if !file.is_some_and(|file| platform().is_cached(file, positions)) {
+            lock(recent).forget_from(earlier.first.offset);
+            return false;
+        }
+        (self.progress, self.outcome) = (earlier, Some(Outcome::Verified));
+        true
+    }
+
     /// Continues as far as the page cache reaches. Returns whether it has ended, so that [`Self::finish`] won't block.
     pub fn run_cached(&mut self) -> bool {
         self.run(|file, buffer, position| file.read_at_cached(buffer, position).ok()?);
@@ -90,30 +123,35 @@ impl Verification {
     /// Verifies the rest, and waits for the disk. `None` if an ordinary read is needed.
     pub fn finish(mut self) -> Option<VerifiedBatches> {
         if self.outcome.is_none() {
+            lock(&self.plan.hints.verifications).forget_from(self.progress.next.offset);
             self.run(|file, buffer, position| file.read_at(buffer, position).ok());
         }
-        if self.outcome != Some(Outcome::Verified) || self.chunks.bytes < ChunkChecksum::BYTES {
+        if self.outcome != Some(Outcome::Verified)
+            || self.progress.chunks.bytes < ChunkChecksum::BYTES
+        {
             return None;
         }
-        self.plan
-            .hints
-            .record_end(self.plan.segment.base, self.next);
+        let hints = &self.plan.hints;
+        hints.record_end(self.plan.segment.base, self.progress.next);
+        if let Some(key) = self.key {
+            lock(&hints.verifications).record(key, self.progress.clone(), self.began);
+        }
         Some(VerifiedBatches {
             range: VerifiedRange {
                 file: self.plan.segment.file,
-                positions: self.first.position..self.next.position,
+                positions: self.progress.first.position..self.progress.next.position,
                 generation: self.plan.shortcuts.sendfile?,
                 verified_at: self.began,
                 _pin: self.pin,
             },
-            bytes: self.chunks.bytes,
-            offsets: self.first.offset..self.next.offset,
-            checksums: self.chunks.checksums,
+            bytes: self.progress.chunks.bytes,
+            offsets: self.progress.first.offset..self.progress.next.offset,
+            checksums: self.progress.chunks.checksums,
         })
     }
 
     fn position(&self) -> u64 {
-        self.first.position + self.chunks.bytes as u64
+        self.progress.first.position + self.progress.chunks.bytes as u64
     }
 
     /// Continues until there is an outcome, or `read` returns too little.
@@ -144,7 +182,7 @@ impl Verification {
     /// Takes the file's bytes from the current position on, except for an incomplete header at their end.
     fn consume(&mut self, bytes: &[u8]) -> ControlFlow<Outcome> {
         let start = self.position();
-        while self.next.offset < self.plan.bounds.upper.min(self.plan.segment.end) {
+        while self.progress.next.offset < self.plan.bounds.upper.min(self.plan.segment.end) {
             let rest = bytes
                 .get((self.position() - start) as usize..)
                 .unwrap_or_default();
@@ -161,22 +199,22 @@ impl Verification {
 
     fn begin_batch(&mut self, bytes: &[u8]) -> ControlFlow<Outcome> {
         let plan = &self.plan;
-        let Ok(header) = plan.segment.check_place(bytes, self.next) else {
+        let Ok(header) = plan.segment.check_place(bytes, self.progress.next) else {
             return ControlFlow::Break(Outcome::NeedsOrdinaryRead);
         };
         if header.last_offset() < plan.bounds.from {
             self.pass(&header);
-            self.first = self.next;
+            self.progress.first = self.progress.next;
             return ControlFlow::Continue(());
         }
-        if !plan.bounds.takes(&header, self.chunks.bytes) {
+        if !plan.bounds.takes(&header, self.progress.chunks.bytes) {
             return ControlFlow::Break(Outcome::Verified);
         }
         if header.record_count <= 0 || plan.segment.check_epoch(&header).is_err() {
             return ControlFlow::Break(Outcome::NeedsOrdinaryRead);
         }
         self.current = Some((header, 0));
-        self.chunks.add(&bytes[..BatchHeader::CRC_FROM], 0);
+        self.progress.chunks.add(&bytes[..BatchHeader::CRC_FROM], 0);
         ControlFlow::Continue(())
     }
 
@@ -186,9 +224,9 @@ impl Verification {
         crc: u32,
         bytes: &[u8],
     ) -> ControlFlow<Outcome> {
-        let missing = header.size() - (self.position() - self.next.position) as usize;
+        let missing = header.size() - (self.position() - self.progress.next.position) as usize;
         let part = &bytes[..missing.min(bytes.len())];
-        let crc = self.chunks.add(part, crc);
+        let crc = self.progress.chunks.add(part, crc);
         if part.len() < missing {
             self.current = Some((header, crc));
         } else if crc == header.crc {
@@ -201,9 +239,9 @@ impl Verification {
 
     fn pass(&mut self, header: &BatchHeader) {
         self.current = None;
-        self.next = OffsetPosition {
+        self.progress.next = OffsetPosition {
             offset: header.next_offset(),
-            position: self.next.position + header.size() as u64,
+            position: self.progress.next.position + header.size() as u64,
         };
     }
 }

@@ -41,7 +41,9 @@ fn verify(plan: &ReadPlan) -> Option<VerifiedBatches> {
     let mut verification = plan
         .verification()
         .expect("this system can send from files");
-    verification.run_cached();
+    if !verification.reuse() {
+        verification.run_cached();
+    }
     verification.finish()
 }
 
@@ -143,6 +145,64 @@ fn pages_that_were_evicted_after_their_verification_are_not_sent() {
     let mut verified = verify(&plan(&log, 0, 1 << 20)).unwrap();
     log.active.file.evict(0..log.active.size);
     assert_eq!(received(send_some(&mut verified)).len(), 0);
+}
+
+/// A log that was written long ago. A consumer's first two reads have just been verified; the second began at the offset.
+fn replayed_log() -> (Log, i64, TempDir, MutexGuard<'static, ()>) {
+    let (log, dir, turn) = real_log();
+    log.active.file.set_modified(Timestamp(1_000)).unwrap();
+    let second = verify(&plan(&log, 0, 400_000)).unwrap().offsets.end.0;
+    verify(&plan(&log, second, 400_000)).unwrap();
+    (log, second, dir, turn)
+}
+
+fn is_reused(plan: &ReadPlan) -> bool {
+    plan.verification().unwrap().reuse()
+}
+
+#[test]
+#[ignore = "needs Linux 6.5 with ext4 or XFS"]
+fn the_next_reader_of_the_same_batches_reuses_their_verification() {
+    let (log, second, _dir, _turn) = replayed_log();
+    let plan = plan(&log, second, 400_000);
+    // On a busy machine it may have expired.
+    let reused = (0..10).find_map(|_| {
+        verify(&plan).unwrap();
+        let mut verification = plan.verification().unwrap();
+        verification.reuse().then(|| verification.finish().unwrap())
+    });
+    assert_covers(&reused.unwrap(), &plan.read().unwrap());
+    assert!(!is_reused(&plan.limited(300_000, FirstBatch::Always)));
+}
+
+#[test]
+#[ignore = "needs Linux 6.5 with ext4 or XFS"]
+fn a_batch_that_is_damaged_after_its_verification_is_verified_again() {
+    let (log, _, _dir, _turn) = replayed_log();
+    let file = &log.active.file;
+    file.write_vectored_at(&[IoSlice::new(b"damage")], 200_000)
+        .unwrap();
+    // As if the next reader came a while after the write.
+    file.set_modified(Timestamp(2_000)).unwrap();
+    assert!(verify(&plan(&log, 0, 400_000)).is_none());
+}
+
+#[test]
+#[ignore = "needs Linux 6.5 with ext4 or XFS"]
+fn pages_that_read_ahead_has_brought_back_are_verified_again() {
+    let reloads: [fn(&Log); 3] = [
+        |log| assert!(verify(&plan(log, 0, 400_000)).is_some()),
+        |log| assert!(verify(&plan(log, 0, 300_000)).is_some()),
+        |log| assert!(plan(log, 0, 1_000).read().is_ok()),
+    ];
+    for reload in reloads {
+        let (log, second, _dir, _turn) = replayed_log();
+        let file = &log.active.file;
+        file.evict(0..log.active.size);
+        reload(&log);
+        file.read_at(&mut vec![0; 1 << 20], 0).unwrap();
+        assert!(!is_reused(&plan(&log, second, 400_000)));
+    }
 }
 
 /// A log of 50 MB that may drop behind its readers. None of it is cached.
