@@ -41,6 +41,7 @@ pub mod share;
 pub mod socket;
 pub mod status;
 pub mod supervisor;
+pub mod thread_pool;
 pub mod tier;
 pub mod transactions;
 

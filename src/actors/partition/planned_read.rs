@@ -8,9 +8,10 @@ use actix_rt::task::spawn_blocking;
 use bytes::Bytes;
 
 use super::replica::{CorruptionReporter, PartitionGauges};
+use crate::thread_pool::ThreadPool;
 use klamm_model::{ErrorCode, Refusal};
 use klamm_storage::fs::File;
-use klamm_storage::log::{Extent, LogError, ReadPlan};
+use klamm_storage::log::{Extent, LogError, ReadPlan, Verification};
 
 pub use klamm_storage::fs::VerifiedRange;
 pub use klamm_storage::log::{
@@ -127,40 +128,51 @@ impl PlannedRead {
         }
     }
 
-    /// Like [`Self::carry_out`], but leaves the batches in their file if they are best sent from there.
+    /// Like [`Self::carry_out`], but leaves the batches in their file if they are best sent from there. A large read from the
+    /// page cache runs on one of the `readers`.
     pub async fn deliver(
         mut self,
         bytes_max: usize,
         first: FirstBatch,
         delivery: Delivery,
+        readers: &ThreadPool,
     ) -> Result<Batches, Refusal> {
         self.plan = self.plan.limited(bytes_max, first);
         if let Some(eviction) = self.plan.drop_behind() {
             spawn_blocking(eviction);
         }
         if delivery == Delivery::FromMemoryOrFile
-            && let Some(batches) = self.verify().await
+            && let Some(verification) = self.plan.verification()
+            && let Some(batches) = Box::pin(verify(verification, readers)).await
         {
             self.counted.inspect(|gauges| gauges.sent(batches.bytes));
             return Ok(Batches::InFile(batches));
         }
-        self.carry_out(bytes_max, first)
-            .await
-            .map(Batches::InMemory)
-    }
-
-    async fn verify(&self) -> Option<VerifiedBatches> {
-        let mut verification = self.plan.verification()?;
-        match verification.reuse() || verification.run_cached() {
-            true => verification.finish(),
-            false => spawn_blocking(move || verification.finish()).await.ok()?,
-        }
+        let cached = if self.plan.is_laborious() {
+            let plan = self.plan.clone();
+            let cached = Box::pin(readers.run(move || plan.read_cached())).await;
+            cached.ok_or(ErrorCode::UnknownServerError)?
+        } else {
+            self.plan.read_cached()
+        };
+        self.complete(cached).await.map(Batches::InMemory)
     }
 
     /// Reads whole batches, of at most `bytes_max`. Data that isn't in the page cache is read on a blocking thread.
-    pub async fn carry_out(self, bytes_max: usize, first: FirstBatch) -> Result<Bytes, Refusal> {
-        let plan = self.plan.limited(bytes_max, first);
-        let read = match plan.read_cached() {
+    pub async fn carry_out(
+        mut self,
+        bytes_max: usize,
+        first: FirstBatch,
+    ) -> Result<Bytes, Refusal> {
+        self.plan = self.plan.limited(bytes_max, first);
+        let cached = self.plan.read_cached();
+        self.complete(cached).await
+    }
+
+    /// Reads from the disk, unless the batches were cached.
+    async fn complete(self, cached: Result<Option<Bytes>, LogError>) -> Result<Bytes, Refusal> {
+        let plan = self.plan;
+        let read = match cached {
             Ok(Some(bytes)) => Ok(bytes),
             Ok(None) => match spawn_blocking(move || plan.read()).await {
                 Ok(read) => read,
@@ -178,6 +190,24 @@ impl PlannedRead {
             self.corruption.report_if_corrupt(&error);
             refusal(&error)
         })
+    }
+}
+
+/// `None` if an ordinary read is needed.
+async fn verify(mut verification: Verification, readers: &ThreadPool) -> Option<VerifiedBatches> {
+    if verification.reuse() {
+        return verification.finish();
+    }
+    // Another reader may verify the same batches while this job waits for a thread.
+    let job = move || {
+        (
+            verification.reuse() || verification.run_cached(),
+            verification,
+        )
+    };
+    match readers.run(job).await? {
+        (true, verification) => verification.finish(),
+        (false, verification) => spawn_blocking(move || verification.finish()).await.ok()?,
     }
 }
 

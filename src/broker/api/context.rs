@@ -8,7 +8,7 @@ use tokio_util::sync::CancellationToken;
 use crate::ShareSessions;
 use crate::activity::Activity;
 use crate::produce::SchemaValidator;
-use crate::{Checkers, FetchSessions, InternalTopics, ProducerIds};
+use crate::{FetchSessions, InternalTopics, ProducerIds};
 use klamm_actors::balance::Balancing;
 use klamm_actors::client_sockets::ClientSockets;
 use klamm_actors::controller::ControllerHandle;
@@ -19,6 +19,7 @@ use klamm_actors::partition::{PartitionHandle, Partitions};
 use klamm_actors::peer::Peers;
 use klamm_actors::share::Shares;
 use klamm_actors::status::Registry;
+use klamm_actors::thread_pool::ThreadPool;
 use klamm_actors::tier::{TieredLog, Tiers};
 use klamm_actors::transactions::Transactions;
 use klamm_engine::group;
@@ -83,7 +84,9 @@ pub struct Replicas {
     /// The records in the bucket.
     pub tiers: Arc<Tiers>,
     /// The threads that check compressed batches.
-    pub checkers: Checkers,
+    pub checkers: ThreadPool,
+    /// The threads that copy and verify large reads from the page cache, so that producers wait for neither.
+    pub readers: ThreadPool,
     /// For topics that validate their records.
     pub schemas: Arc<dyn SchemaValidator>,
     /// The limits for all fetch sessions together (KIP-227).

@@ -35,7 +35,6 @@ pub use context::{ApiContext, ApiSettings, Cluster, Coordinators, Replicas};
 pub use dispatch::{Answer, answer};
 pub use internal_topics::InternalTopics;
 pub use queues::sessions::ShareSessions;
-pub use records::checkers::Checkers;
 pub use records::fetch_sessions::FetchSessions;
 pub use records::produce;
 pub use session::Session;

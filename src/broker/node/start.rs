@@ -40,10 +40,9 @@ use klamm_actors::peer::Peers;
 use klamm_actors::replication::{Replicator, keep_throttles};
 use klamm_actors::service::{OnFailure, Services};
 use klamm_actors::supervisor::{NodeResources, SupervisorHandle};
+use klamm_actors::thread_pool::ThreadPool;
 use klamm_actors::tier::{TierSetup, Tiers};
-use klamm_api::{
-    ApiContext, Checkers, Cluster, Coordinators, InternalTopics, ProducerIds, Replicas,
-};
+use klamm_api::{ApiContext, Cluster, Coordinators, InternalTopics, ProducerIds, Replicas};
 use klamm_config::Config;
 use klamm_engine::metadata::BrokerDefaults;
 use klamm_engine::metadata::change::ChangeSettings;
@@ -525,7 +524,8 @@ impl Member {
                 log_dir: LogDir::new(resources.file_system.clone(), &config.node.data_dir),
                 integrity: integrity::start(config, resources, &self.services, handlers),
                 tiers,
-                checkers: Checkers::start(cores())?,
+                checkers: ThreadPool::start("checker", cores())?,
+                readers: ThreadPool::start("reader", cores())?,
                 schemas: self.schemas.clone(),
                 fetch_sessions: Arc::default(),
             },

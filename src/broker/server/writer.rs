@@ -161,6 +161,7 @@ impl Writer<'_> {
         let mut deadline = None;
         while !self.backlog.is_empty() || self.socket.has_buffered_bytes() {
             self.backlog.load_next().await.map_err(Failure::Records)?;
+            let is_from_file = self.backlog.sendable().is_some();
             match self.try_write() {
                 Ok(written) => {
                     let charges = self.backlog.advance(written);
@@ -168,7 +169,11 @@ impl Writer<'_> {
                         self.in_flight.add_permits(charges);
                         deadline = None;
                     }
-                    tokio::task::consume_budget().await;
+                    match is_from_file {
+                        // Sending from a file takes as long as dozens of small requests, so other connections get their turn.
+                        true => tokio::task::yield_now().await,
+                        false => tokio::task::consume_budget().await,
+                    }
                 }
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
                     let deadline = *deadline.get_or_insert_with(|| Instant::now() + timeout);

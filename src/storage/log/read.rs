@@ -63,6 +63,11 @@ impl ReadPlan {
         (self.0.as_ref()).is_none_or(|read| read.bounds.upper <= read.segment.end)
     }
 
+    /// Whether [`Self::read_cached`] may have to copy and verify much. The tail cache's batches are verified already.
+    pub fn is_laborious(&self) -> bool {
+        (self.0.as_ref()).is_some_and(|read| read.is_large() && !read.begins_in_tail_cache())
+    }
+
     /// The same read with a lower limit.
     pub fn limited(mut self, max_bytes: usize, first: FirstBatch) -> ReadPlan {
         if let Some(SegmentRead { bounds, .. }) = &mut self.0 {

@@ -1,8 +1,8 @@
 //! Fetch: reads from partitions, and waits for more records. The sizes are limited as in KIP-74.
 //!
 //! First each partition returns a plan: the segment and positions to read. This is repeated when a partition has new
-//! records, until there are enough, or until the timeout. Only then the records are read: from memory at once, and from
-//! disk on another thread. The caller's rights are checked before each plan, and again before the read.
+//! records, until there are enough, or until the timeout. Only then the records are read: a few from memory at once, and
+//! the others on other threads. The caller's rights are checked before each plan, and again before the read.
 //!
 //! The memory for the records is leased between plan and read. While many consumers need some, each gets less.
 
@@ -97,7 +97,9 @@ pub async fn answer(
         true => Delivery::FromMemory,
         false => Delivery::FromMemoryOrFile,
     };
-    let partitions = reading.run(limit, delivery, &mut hold).await;
+    let partitions = reading
+        .run(limit, delivery, &replicas.readers, &mut hold)
+        .await;
     let mut leaders = CurrentLeaders::new(&replicas.cluster, session);
     for (wanted, mut data) in partitions {
         let (key, result) = (&wanted.key, partition_result(&data));

@@ -1,6 +1,5 @@
 //! Writing and reading the records of partitions.
 
-pub mod checkers;
 pub mod current_leaders;
 pub mod delete_records;
 pub mod describe_producers;

@@ -1,7 +1,7 @@
 //! Produce: checks the batches, sends them to their partitions, and collects the results.
 //!
 //! Compressed batches may become very large, so only a few are checked at once. The others are checked by the threads
-//! of [`Checkers`](crate::Checkers), which also decode records for schema validation, and recompress batches for topics
+//! of [`Replicas::checkers`](crate::Replicas::checkers), which also decode records for schema validation, and recompress batches for topics
 //! with another `compression.type`. All batches of the same read of the connection wait for them, so that each partition
 //! gets a connection's batches in order.
 

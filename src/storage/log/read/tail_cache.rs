@@ -12,6 +12,11 @@ use klamm_record::BatchHeader;
 const SHARED_BYTES_MIN: usize = 64 << 10;
 
 impl SegmentRead {
+    pub(super) fn begins_in_tail_cache(&self) -> bool {
+        let direct = self.segment.direct.as_ref();
+        direct.is_some_and(|file| file.piece_from(self.start.batch.position).is_some())
+    }
+
     /// `None` unless the tail cache has all of the read.
     pub(super) fn read_from_tail_cache(&self) -> Result<Option<Bytes>, LogError> {
         let Some(file) = &self.segment.direct else {

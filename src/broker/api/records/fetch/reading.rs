@@ -13,6 +13,7 @@ use klamm_actors::partition::{
     AbortedTransactions, Batches, Delivery, FirstBatch, PlannedRead, ReadFrom, ReadReply,
     ReadSource,
 };
+use klamm_actors::thread_pool::ThreadPool;
 use klamm_engine::fetch_session::{PartitionResult, WantedPartition};
 use klamm_model::{ErrorCode, Isolation, Refusal};
 use klamm_protocol::Records;
@@ -79,7 +80,12 @@ struct FinishedRead {
 }
 
 impl PendingRead {
-    async fn carry_out(self, limit: RemainingLimit, delivery: Delivery) -> FinishedRead {
+    async fn carry_out(
+        self,
+        limit: RemainingLimit,
+        delivery: Delivery,
+        readers: &ThreadPool,
+    ) -> FinishedRead {
         FinishedRead {
             index: self.index,
             aborted: self.aborted,
@@ -87,7 +93,7 @@ impl PendingRead {
             buffer_bytes: self.plan.bytes_max().min(limit.bytes_left),
             batches: self
                 .plan
-                .deliver(limit.bytes_left, limit.first, delivery)
+                .deliver(limit.bytes_left, limit.first, delivery, readers)
                 .await,
         }
     }
@@ -138,13 +144,14 @@ impl<'a> Reading<'a> {
         mut self,
         mut limit: RemainingLimit,
         delivery: Delivery,
+        readers: &ThreadPool,
         hold: &mut ResponseHold,
     ) -> Vec<(&'a WantedPartition, PartitionData)> {
         while let count @ 1.. = limit.independent(&self.pending) {
             let reads = self
                 .pending
                 .drain(..count)
-                .map(|read| read.carry_out(limit, delivery));
+                .map(|read| read.carry_out(limit, delivery, readers));
             for read in join_all(reads).await {
                 let (_, data) = &mut self.partitions[read.index];
                 read.fill_in(data, self.isolation, hold);

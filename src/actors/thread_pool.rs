@@ -1,41 +1,42 @@
-//! Threads that decompress and check batches, which would block an arbiter for too long.
+//! Threads for computations that would block an arbiter for too long.
 //!
-//! There are at most as many as cores, so that the arbiters keep their share of the CPU. Nothing is read from a
-//! connection while its batches wait for a thread, so the number of connections limits the queue. Disk I/O has other
-//! threads, so neither delays the other.
+//! A pool has at most as many threads as there are cores, so that the arbiters keep their share of the CPU. A request waits
+//! for its few jobs, which limits the queue. Disk I/O has other threads, so neither delays the other.
 
 use tokio::runtime::{Builder, Runtime};
 
 /// The pool. Threads start when they are needed, and end when they are idle.
-pub struct Checkers {
+pub struct ThreadPool {
     /// `None` only while the pool is dropped.
     runtime: Option<Runtime>,
 }
 
-impl Checkers {
+impl ThreadPool {
     /// `threads` is the maximum number of threads.
-    pub fn start(threads: usize) -> std::io::Result<Checkers> {
+    pub fn start(name: &str, threads: usize) -> std::io::Result<ThreadPool> {
         let runtime = Builder::new_current_thread()
             .max_blocking_threads(threads)
-            .thread_name("checker")
+            .thread_name(name)
             .build()?;
-        Ok(Checkers {
+        Ok(ThreadPool {
             runtime: Some(runtime),
         })
     }
 
     /// Runs `job` on a thread of the pool. Returns `None` if it has panicked.
-    pub(crate) async fn run<T: Send + 'static>(
+    pub async fn run<T: Send + 'static>(
         &self,
         job: impl FnOnce() -> T + Send + 'static,
     ) -> Option<T> {
         let done = self.runtime.as_ref()?.spawn_blocking(job).await;
-        done.inspect_err(|panic| log::error!("checking a client's batches failed: {panic}"))
-            .ok()
+        done.inspect_err(|panic| {
+            log::error!("a job for a request panicked, which is a bug: {panic}")
+        })
+        .ok()
     }
 }
 
-impl Drop for Checkers {
+impl Drop for ThreadPool {
     fn drop(&mut self) {
         // Dropping a runtime waits for its threads, which isn't allowed on an arbiter.
         if let Some(runtime) = self.runtime.take() {
