@@ -1,6 +1,6 @@
 //! The output of both encodings. Small fields share a buffer; large payloads aren't copied.
 
-use bytes::{Bytes, BytesMut};
+use bytes::{Buf, Bytes};
 
 use super::codec::EncodeError;
 use super::frame::{FRAME_LENGTH_BYTES, Segments};
@@ -11,7 +11,7 @@ const HEAD_BYTES: usize = 256;
 
 /// Collects small writes in one buffer, and payloads with their positions in it.
 pub(super) struct Sink {
-    small: BytesMut,
+    small: Vec<u8>,
     /// Each with its position in `small`.
     payloads: Vec<(usize, Bytes)>,
     payload_bytes: usize,
@@ -23,6 +23,7 @@ impl Sink {
     /// For a whole frame, to be ended with [`Self::finish`]. Reserves space for the length.
     pub fn of_frame() -> Sink {
         let mut sink = Sink::of_part();
+        sink.small.reserve_exact(HEAD_BYTES);
         sink.put(&[0; FRAME_LENGTH_BYTES]);
         sink
     }
@@ -30,7 +31,7 @@ impl Sink {
     /// For a part of a message, without a length.
     pub fn of_part() -> Sink {
         Sink {
-            small: BytesMut::new(),
+            small: Vec::new(),
             payloads: Vec::new(),
             payload_bytes: 0,
             failure: None,
@@ -43,10 +44,11 @@ impl Sink {
     }
 
     pub fn put(&mut self, bytes: &[u8]) {
-        if self.small.capacity() == 0 {
-            self.small.reserve(HEAD_BYTES);
-        }
         self.small.extend_from_slice(bytes);
+    }
+
+    pub fn put_byte(&mut self, byte: u8) {
+        self.small.push(byte);
     }
 
     /// Appends a payload. Only a small one is copied.
@@ -96,7 +98,7 @@ impl Sink {
 
     /// Splits the small buffer at the payloads' positions.
     fn split(self) -> Segments {
-        let small = self.small.freeze();
+        let mut small = Bytes::from(self.small);
         let mut segments = Segments::default();
         let mut from = 0;
         for (to, payload) in self.payloads {
@@ -104,7 +106,8 @@ impl Sink {
             segments.push(payload);
             from = to;
         }
-        segments.push(small.slice(from..));
+        small.advance(from);
+        segments.push(small);
         segments
     }
 }

@@ -18,7 +18,6 @@ mod start;
 mod throttling;
 
 use std::cell::Cell;
-use std::collections::HashMap;
 use std::fmt;
 use std::net::SocketAddr;
 use std::os::fd::OwnedFd;
@@ -29,6 +28,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Instant;
 
 use actix::prelude::*;
+use foldhash::HashMap;
 use tokio::sync::Semaphore;
 use tokio::task::AbortHandle;
 
@@ -285,7 +285,8 @@ impl Connection {
         let connection = actor.address();
         let status = self.status.clone();
         let budget = self.listener.budget.clone();
-        let task = actix_rt::spawn(async move {
+        // The future has several KiB, which a spawn would copy again and again.
+        let task = actix_rt::spawn(Box::pin(async move {
             let throttle: &Throttle = session.throttle();
             if must_wait {
                 let may_start = throttle.may_start();
@@ -296,7 +297,7 @@ impl Connection {
             let answer = timed(charged, answer).await;
             status.message_sent();
             connection.do_send(Answered { id, answer });
-        });
+        }));
         task.abort_handle()
     }
 

@@ -9,6 +9,7 @@ mod pause;
 use std::cell::Cell;
 use std::collections::VecDeque;
 use std::io;
+use std::pin::Pin;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,7 +18,7 @@ use bytes::{Bytes, BytesMut};
 use futures_util::stream::{self, Stream};
 use thiserror::Error;
 use tokio::sync::Semaphore;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, Sleep, sleep};
 
 use super::budget::{Reservation, UNBUDGETED_BYTES};
 use super::silent::SilentGuard;
@@ -27,11 +28,13 @@ use klamm_model::Uptime;
 use klamm_protocol::frame::{FRAME_LENGTH_BYTES, FrameError, split_frame};
 use klamm_security::quotas::Throttle;
 
-/// The minimum and maximum size of a read, beside the rest of a large frame. The size grows while reads fill the
+/// The usual minimum and the maximum size of a read, beside the rest of a large frame. The size grows while reads fill the
 /// buffer, and shrinks while they don't, so that an idle connection needs little memory. After a large frame it is the
 /// minimum: the next frame is probably large too, and bytes that are read before its length is known must be copied.
 const READ_BYTES_MIN: usize = 4 * 1024;
 const READ_BYTES_MAX: usize = 256 * 1024;
+/// The size of a read while requests are tiny. glibc's allocator is much quicker up to this size.
+const TINY_READ_BYTES: usize = 1024;
 /// The maximum buffer that is allocated for a frame in advance, unless memory is scarce. For a larger frame the buffer
 /// grows as the bytes arrive.
 const PREALLOCATED_BYTES_MAX: usize = 2 * 1024 * 1024;
@@ -148,9 +151,11 @@ pub fn arrivals(
         buffer: BytesMut::new(),
         frames: VecDeque::new(),
         read_bytes: READ_BYTES_MIN,
+        timer: Box::pin(sleep(Duration::ZERO)),
         yield_first: false,
     };
-    stream::unfold(Some(reader), |reader| async {
+    // The stream moves its state for each item.
+    stream::unfold(Some(Box::new(reader)), |reader| async {
         let mut reader = reader?;
         match reader.next().await {
             Ok(received) => Some((Ok(received), Some(reader))),
@@ -174,6 +179,8 @@ struct Reader {
     /// Complete frames that aren't returned yet.
     frames: VecDeque<Bytes>,
     read_bytes: usize,
+    /// For the timeouts. Postponing a timer is much cheaper than starting one for each read.
+    timer: Pin<Box<Sleep>>,
     /// Set after a large frame, so that it is processed while it is in the CPU's cache, and its memory can be reused.
     yield_first: bool,
 }
@@ -353,11 +360,14 @@ impl Reader {
     }
 
     /// Waits for more bytes, until a timeout.
-    async fn readable(&self, frame_start: Option<Instant>) -> Result<(), Ended> {
+    async fn readable(&mut self, frame_start: Option<Instant>) -> Result<(), Ended> {
         loop {
             let deadline = self.deadline(frame_start)?;
-            if let Ok(ready) = timeout_at(deadline, self.socket.readable()).await {
-                return Ok(ready?);
+            self.timer.as_mut().reset(deadline);
+            tokio::select! {
+                biased;
+                ready = self.socket.readable() => return Ok(ready?),
+                () = &mut self.timer => {}
             }
             // A client isn't idle while it waits for a response or the end of a pause, or works on a queue's records.
             let is_busy =
@@ -415,7 +425,7 @@ impl Reader {
         if read == capacity {
             self.read_bytes = (2 * self.read_bytes).min(READ_BYTES_MAX);
         } else if read < self.read_bytes / 4 {
-            self.read_bytes = (self.read_bytes / 2).max(READ_BYTES_MIN);
+            self.read_bytes = (self.read_bytes / 2).max(TINY_READ_BYTES);
         }
     }
 }

@@ -17,6 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
+use smallvec::SmallVec;
 use thiserror::Error;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
 use tokio::sync::{Semaphore, SemaphorePermit};
@@ -194,12 +195,8 @@ impl Writer<'_> {
                 .try_send(|socket| records.send(socket))
                 .map(|()| 0);
         }
-        let (mut slices, mut count) = ([IoSlice::new(&[]); SLICES_MAX], 0);
-        for (place, slice) in slices.iter_mut().zip(self.backlog.slices()) {
-            *place = slice;
-            count += 1;
-        }
-        self.socket.try_write(&slices[..count])
+        let slices: SmallVec<[IoSlice<'_>; 8]> = self.backlog.slices().take(SLICES_MAX).collect();
+        self.socket.try_write(&slices)
     }
 
     /// Handles the next event while the socket is full.

@@ -25,6 +25,7 @@ pub struct DecodeError {
 
 impl DecodeError {
     /// An error without a path yet.
+    #[cold]
     pub fn new(reason: impl fmt::Display) -> DecodeError {
         DecodeError {
             path: "".into(),
@@ -116,26 +117,35 @@ impl<'f> Decoder<'f> {
         self.end - self.at
     }
 
+    #[inline(always)]
+    fn rest(&self) -> &'f [u8] {
+        &self.frame[self.at..self.end]
+    }
+
     /// Reads `count` bytes.
     pub fn take(&mut self, count: usize) -> Result<&'f [u8], DecodeError> {
-        let frame: &'f [u8] = self.frame;
-        if count > self.left() {
-            return Err(DecodeError::new(format_args!(
-                "expected {}, but found only {}",
-                plural(count, "more byte"),
-                self.left()
-            )));
-        }
-        let taken = &frame[self.at..self.at + count];
+        let taken = self
+            .rest()
+            .get(..count)
+            .ok_or_else(|| self.too_short(count))?;
         self.at += count;
         Ok(taken)
     }
 
+    #[cold]
+    fn too_short(&self, count: usize) -> DecodeError {
+        DecodeError::new(format_args!(
+            "expected {}, but found only {}",
+            plural(count, "more byte"),
+            self.left()
+        ))
+    }
+
     /// Reads `N` bytes.
     pub fn take_array<const N: usize>(&mut self) -> Result<[u8; N], DecodeError> {
-        let mut array = [0; N];
-        array.copy_from_slice(self.take(N)?);
-        Ok(array)
+        let array = self.rest().first_chunk().ok_or_else(|| self.too_short(N))?;
+        self.at += N;
+        Ok(*array)
     }
 
     /// Reads `count` bytes as a slice that shares the frame's memory.
@@ -146,7 +156,11 @@ impl<'f> Decoder<'f> {
 
     /// Reads an unsigned varint of at most 32 bits.
     pub fn unsigned_varint(&mut self) -> Result<u32, DecodeError> {
-        let mut rest = &self.frame[self.at..self.end];
+        let mut rest = self.rest();
+        if let [short @ ..0x80, ..] = *rest {
+            self.at += 1;
+            return Ok(short.into());
+        }
         let value = varint::read_u32(&mut rest).map_err(DecodeError::new)?;
         self.at = self.end - rest.len();
         Ok(value)

@@ -52,7 +52,7 @@ impl Encoder {
 
     /// Writes an unsigned varint.
     pub fn put_unsigned_varint(&mut self, value: u32) {
-        varint::write_unsigned(value.into(), |byte| self.put(&[byte]));
+        varint::write_unsigned(value.into(), |byte| self.sink.put_byte(byte));
     }
 
     /// Writes the length of a string; `None` for null.

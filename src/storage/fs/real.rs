@@ -12,6 +12,7 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
+use smallvec::SmallVec;
 
 use super::volume::{RealVolume, write_back};
 use super::{File, FileSystem, Lock, Space, Volume, sync_failed};
@@ -44,13 +45,25 @@ pub struct RealFs;
 #[derive(Debug)]
 pub(super) struct RealFile {
     file: fs::File,
+    /// Its device and inode.
+    identity: (u64, u64),
     is_sendable: OnceLock<bool>,
 }
 
 impl RealFile {
+    /// Takes a shared lock on an open file. `NotFound` if it was removed meanwhile, since it may be empty then.
     fn new(file: fs::File) -> io::Result<RealFile> {
+        // Any other error means that there are no locks here. Then removals can't lock the file either,
+        // and don't truncate it.
+        let is_being_freed =
+            flock(&file, FlockOperation::NonBlockingLockShared) == Err(Errno::WOULDBLOCK);
+        let found = file.metadata()?;
+        if is_being_freed || found.nlink() == 0 {
+            return Err(io::ErrorKind::NotFound.into());
+        }
         Ok(RealFile {
-            file: lock_shared(file)?,
+            file,
+            identity: (found.dev(), found.ino()),
             is_sendable: OnceLock::new(),
         })
     }
@@ -58,20 +71,6 @@ impl RealFile {
     #[cfg(feature = "chaos")]
     pub fn as_fd(&self) -> &fs::File {
         &self.file
-    }
-}
-
-/// Takes a shared lock on an open file. `NotFound` if it was removed meanwhile, since it may be
-/// empty then.
-fn lock_shared(file: fs::File) -> io::Result<fs::File> {
-    // Any other error means that there are no locks here. Then removals can't lock the file either,
-    // and don't truncate it.
-    if flock(&file, FlockOperation::NonBlockingLockShared) == Err(Errno::WOULDBLOCK) {
-        return Err(io::ErrorKind::NotFound.into());
-    }
-    match file.metadata()?.nlink() {
-        0 => Err(io::ErrorKind::NotFound.into()),
-        _ => Ok(file),
     }
 }
 
@@ -158,7 +157,7 @@ impl Lock for RealLock {}
 impl File for RealFile {
     fn write_vectored_at(&self, parts: &[IoSlice<'_>], position: u64) -> io::Result<()> {
         let mut position = position;
-        let mut parts = parts.to_vec();
+        let mut parts = SmallVec::<[IoSlice<'_>; 4]>::from_slice(parts);
         let mut rest = &mut parts[..];
         // Skips leading empty slices, since writing nothing would look like an error.
         IoSlice::advance_slices(&mut rest, 0);
@@ -240,10 +239,9 @@ impl File for RealFile {
     }
 
     fn is_displaced(&self, path: &Path) -> bool {
-        let identity = |found: fs::Metadata| (found.dev(), found.ino());
-        match (self.file.metadata(), fs::metadata(path)) {
-            (Ok(own), Ok(named)) => identity(own) != identity(named),
-            (_, named) => named.is_err_and(|error| error.kind() == io::ErrorKind::NotFound),
+        match fs::metadata(path) {
+            Ok(named) => (named.dev(), named.ino()) != self.identity,
+            Err(error) => error.kind() == io::ErrorKind::NotFound,
         }
     }
 
@@ -407,7 +405,7 @@ mod tests {
         let error = RealFs.open_read_only(&path).unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::NotFound);
         // As if the file had been opened just before its removal.
-        let error = lock_shared(watching).unwrap_err();
+        let error = RealFile::new(watching).unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::NotFound);
     }
 

@@ -6,6 +6,7 @@ use std::io::IoSlice;
 use std::ops::Range;
 
 use bytes::Bytes;
+use smallvec::SmallVec;
 
 use super::producer_state::Undo;
 use super::{AppendError, AppendedBatch, Log, LogError};
@@ -39,8 +40,8 @@ enum Part {
 /// Batches that are written to one segment at once.
 #[derive(Default)]
 pub(super) struct StagedBatches {
-    pub headers: Vec<BatchHeader>,
-    parts: Vec<Part>,
+    pub headers: SmallVec<[BatchHeader; 1]>,
+    parts: SmallVec<[Part; 2]>,
     copied: Vec<u8>,
     pub bytes: u64,
 }
@@ -49,11 +50,10 @@ impl StagedBatches {
     /// Adds a batch. `head` replaces its first bytes.
     pub fn push(&mut self, header: BatchHeader, head: &[u8], bytes: &Bytes) {
         let from = self.copied.len();
-        self.copied.extend_from_slice(head);
         let is_small = bytes.len() - head.len() <= COPY_BYTES_MAX;
-        if is_small {
-            self.copied.extend_from_slice(&bytes[head.len()..]);
-        }
+        let copied = if is_small { &bytes[..] } else { head };
+        self.copied.extend_from_slice(copied);
+        self.copied[from..][..head.len()].copy_from_slice(head);
         match self.parts.last_mut() {
             Some(Part::Copied(range)) if range.end == from => range.end = self.copied.len(),
             _ => self.parts.push(Part::Copied(from..self.copied.len())),

@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use actix::prelude::*;
+use smallvec::SmallVec;
 
 use super::{PartitionLeader, is_failure};
 use crate::latency::{MAILBOX_WAIT, REPLICATION};
@@ -16,6 +17,9 @@ use klamm_storage::log::{AppendError, AppendedBatch};
 
 /// How often waiting appends are checked for their deadlines.
 const EXPIRY_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Most messages have a single batch.
+type Few<T> = SmallVec<[T; 1]>;
 
 /// A batch that is in the log, and isn't committed yet.
 pub(super) struct Waiting {
@@ -62,9 +66,9 @@ impl PartitionLeader {
         let urgency = items.iter().map(|item| item.urgency).max();
         let mut answers = Vec::new();
         let mut failed = 0;
-        let mut batches = Vec::with_capacity(items.len());
-        let mut offsets = Vec::with_capacity(items.len());
-        let mut tickets = Vec::with_capacity(items.len());
+        let mut batches = Few::with_capacity(items.len());
+        let mut offsets = Few::with_capacity(items.len());
+        let mut tickets = Few::with_capacity(items.len());
         for item in items {
             match self.admit(&item, &batches) {
                 Ok(()) => {

@@ -59,10 +59,32 @@ impl RequestTrace {
         let now = Instant::now();
         let trace = Trace {
             total_us: (now - self.arrived).as_micros() as u64,
-            spans: spans(self.arrived, &batch.milestones(), now),
             ..describe(*number)
         };
-        lock(&activity.traces).add(trace, now);
+        let sample = Sample {
+            trace,
+            arrived: self.arrived,
+            finished: now,
+            batch: batch.milestones().clone(),
+        };
+        lock(&activity.traces).add(Arc::new(sample), now);
+    }
+}
+
+/// A finished request. Most are never looked at, so their spans are only made on demand.
+struct Sample {
+    trace: Trace,
+    arrived: Instant,
+    finished: Instant,
+    batch: Milestones,
+}
+
+impl Sample {
+    fn describe(&self) -> Trace {
+        Trace {
+            spans: spans(self.arrived, &self.batch, self.finished),
+            ..self.trace.clone()
+        }
     }
 }
 
@@ -94,13 +116,13 @@ fn spans(arrived: Instant, at: &Milestones, now: Instant) -> Vec<Span> {
 
 #[derive(Default)]
 pub(super) struct Traces {
-    latest: VecDeque<Trace>,
+    latest: VecDeque<Arc<Sample>>,
     /// Of the previous period and the current one, each with its start. They are sorted, the slowest first.
-    slowest: VecDeque<(Instant, Vec<Trace>)>,
+    slowest: VecDeque<(Instant, Vec<Arc<Sample>>)>,
 }
 
 impl Traces {
-    fn add(&mut self, trace: Trace, now: Instant) {
+    fn add(&mut self, sample: Arc<Sample>, now: Instant) {
         if self
             .slowest
             .back()
@@ -110,14 +132,15 @@ impl Traces {
             self.slowest.push_back((now, Vec::new()));
         }
         if let Some((_, slowest)) = self.slowest.back_mut() {
-            let place = slowest.partition_point(|it| it.total_us >= trace.total_us);
+            let place =
+                slowest.partition_point(|kept| kept.trace.total_us >= sample.trace.total_us);
             if place < TRACES_MAX {
                 slowest.truncate(TRACES_MAX - 1);
-                slowest.insert(place, trace.clone());
+                slowest.insert(place, sample.clone());
             }
         }
         self.latest.truncate(TRACES_MAX - 1);
-        self.latest.push_front(trace);
+        self.latest.push_front(sample);
     }
 
     pub fn describe(&self, now: Instant) -> Response {
@@ -125,12 +148,16 @@ impl Traces {
             .slowest
             .iter()
             .filter(|(start, _)| now < *start + 2 * PERIOD);
-        let mut slowest = Vec::from_iter(periods.flat_map(|(_, traces)| traces).cloned());
+        let mut slowest = Vec::from_iter(
+            periods
+                .flat_map(|(_, samples)| samples)
+                .map(|sample| sample.describe()),
+        );
         slowest.sort_by_key(|it| Reverse(it.total_us));
         slowest.truncate(TRACES_MAX);
         Response {
             slowest,
-            latest: self.latest.iter().cloned().collect(),
+            latest: self.latest.iter().map(|sample| sample.describe()).collect(),
             ..Response::default()
         }
     }
@@ -143,9 +170,16 @@ mod tests {
     #[test]
     fn a_slow_request_outlasts_many_fast_ones_for_two_periods() {
         let (mut traces, start) = (Traces::default(), Instant::now());
-        let taking = |total_us| Trace {
-            total_us,
-            ..Trace::default()
+        let taking = |total_us| {
+            Arc::new(Sample {
+                trace: Trace {
+                    total_us,
+                    ..Trace::default()
+                },
+                arrived: start,
+                finished: start,
+                batch: Milestones::default(),
+            })
         };
         traces.add(taking(9000), start);
         let mut slowest_at = |second: u64| {

@@ -1,7 +1,6 @@
 //! Starts a connection's actor, its reader and its writer.
 
 use std::cell::Cell;
-use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
 use std::os::fd::OwnedFd;
 use std::rc::Rc;
@@ -88,7 +87,7 @@ impl Connection {
                 throttle: session.throttle().clone(),
                 session,
                 login,
-                requests: HashMap::new(),
+                requests: Default::default(),
                 pipeline: Default::default(),
                 frame_limit,
                 silent,

@@ -1,8 +1,10 @@
 //! The batches of one read of a connection, before they are sent to their partitions.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+
+use foldhash::HashMap;
 
 use super::SchemaValidator;
 use super::rules::{BatchRules, Stage, refusal};
@@ -45,7 +47,7 @@ pub(super) struct Item {
 impl Default for Appends {
     fn default() -> Appends {
         Appends {
-            partitions: HashMap::new(),
+            partitions: HashMap::default(),
             unready: VecDeque::new(),
             inline_bytes_left: DECOMPRESSED_INLINE_BYTES_MAX,
         }
