@@ -139,7 +139,7 @@ impl World {
             view.config.retention(),
             self.replicas.iter().map(Epochs::end_offset).max().unwrap(),
         );
-        // The size of a backlog may include the batch before it.
+        // A batch that begins before the offset counts whole.
         let has_expired = |(offset, batch): &(&Offset, &BatchHeader)| {
             limits.is_exceeded(
                 self.now - batch.max_timestamp,

@@ -32,8 +32,9 @@ const SEEDS: u64 = 25;
 /// A log that starts within a batch diverges there; a snapshot of the producers is lost before it is needed; a node crashes
 /// after it has cut committed records; a follower gets the start of a topic that it doesn't know to be tiered; a deposed leader
 /// deletes records of such a topic. After unclean elections: a follower has deleted records of a later epoch than those that it
-/// gets, with none left or with some; a leader's log begins where the bucket ends, with an earlier epoch.
-const RARE_SEEDS: [u64; 8] = [
+/// gets, with none left or with some; a leader's log begins where the bucket ends, with an earlier epoch. After a restart, an
+/// incomplete index makes the backlog look larger than it is.
+const RARE_SEEDS: [u64; 9] = [
     211,
     328,
     376,
@@ -42,6 +43,7 @@ const RARE_SEEDS: [u64; 8] = [
     2_701_050_210,
     2_701_050_412,
     2_701_050_879,
+    2_701_080_660,
 ];
 /// What must happen in [`SEEDS`] runs, or the invariants say little.
 const EXPECTED: [&str; 10] = [

@@ -40,7 +40,7 @@ impl ReadHints {
         *lock(&self.last_read) = Some(read);
     }
 
-    pub(super) fn record_end(&self, segment: Offset, end: OffsetPosition) {
+    pub fn record_end(&self, segment: Offset, end: OffsetPosition) {
         let mut ends = lock(&self.ends);
         ends.retain(|(_, known)| known.offset != end.offset);
         if ends.len() == HINTS_MAX {

@@ -153,3 +153,14 @@ fn a_deleted_segment_is_closed_although_it_was_the_last_one_read() {
         .unwrap();
     assert!(file.upgrade().is_none());
 }
+
+#[test]
+fn the_size_of_a_backlog_is_exact_between_index_entries() {
+    let mut log = open(&FaultyFs::new(1), config()).unwrap();
+    let batches = vec![batch(2, 100); 200];
+    append(&mut log, &batches);
+    for offset in 0..=400 {
+        let expected = (200 - offset / 2) * batches[0].bytes().len() as u64;
+        assert_eq!(log.bytes_from(Offset(offset as i64)), expected, "{offset}");
+    }
+}
