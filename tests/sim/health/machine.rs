@@ -24,6 +24,8 @@ pub enum Sickness {
 pub struct Machine {
     pub sickness: Option<Sickness>,
     pub written_bytes: u64,
+    /// How often its disk has stalled while it was healthy.
+    pub stalls: usize,
     /// Between 200 and 400 MB/s.
     bytes_per_ms: f64,
     queued_until: f64,
@@ -36,6 +38,7 @@ impl Machine {
         Machine {
             sickness: None,
             written_bytes: 0,
+            stalls: 0,
             bytes_per_ms: (200_000 + random.below(200_000)) as f64,
             queued_until: 0.0,
             link_stall_ms: 0,
@@ -46,6 +49,7 @@ impl Machine {
         self.queued_until = self.queued_until.max(now as f64);
         if random.one_in(STEPS_BETWEEN_STALLS) {
             self.queued_until += random.below(STALL_MS_MAX) as f64;
+            self.stalls += usize::from(self.sickness.is_none());
         }
         self.link_stall_ms = match self.sickness {
             Some(Sickness::LossyLinks(delay_ms)) if random.one_in(100) => delay_ms,

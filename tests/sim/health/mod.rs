@@ -18,6 +18,8 @@ const SECOND: i64 = 1_000;
 const MINUTE: i64 = 60 * SECOND;
 /// A commit on healthy machines takes no longer, unless one of them stalls.
 const HEALTHY_COMMIT_MS: i64 = 30;
+/// A healthy machine stalls just before the verdict about a sick one.
+const SEED_WITH_A_STALL: u64 = 2_701_080_013;
 
 /// A seed takes seconds, so there are fewer of them than in the other simulators.
 fn seeds() -> Range<u64> {
@@ -44,15 +46,28 @@ fn random_sickness(cluster: &mut Cluster) -> (usize, Sickness, Cause) {
     }
 }
 
+/// Runs for as long as a verdict may take. While a healthy machine stalls too, the sick one doesn't stand out, and the
+/// suspicion even fades. So each stall adds to that time.
+fn run_until_verdict_is_due(cluster: &mut Cluster, mut duration_ms: i64) {
+    let stalls = |cluster: &Cluster| -> usize {
+        cluster.machines.iter().map(|machine| machine.stalls).sum()
+    };
+    while duration_ms > 0 {
+        let earlier_stalls = stalls(cluster);
+        cluster.run(duration_ms);
+        duration_ms = (stalls(cluster) - earlier_stalls) as i64 * 2 * SECOND;
+    }
+}
+
 #[test]
 fn a_sick_node_is_left_out_within_seconds_and_returns_when_it_is_well() {
-    for seed in seeds() {
+    for seed in seeds().chain([SEED_WITH_A_STALL]) {
         let mut cluster = warm_cluster(seed);
         for _ in 0..3 {
             let (node, sickness, cause) = random_sickness(&mut cluster);
             let case = format!("seed {seed}, node {node}, {sickness:?}");
             cluster.machines[node].sickness = Some(sickness);
-            cluster.run(4 * SECOND);
+            run_until_verdict_is_due(&mut cluster, 4 * SECOND);
             assert_eq!(cluster.slow_nodes(), [(node, cause)], "{case}");
             assert!(cluster.run(30 * SECOND) <= HEALTHY_COMMIT_MS, "{case}");
             assert_eq!(cluster.duties_of(node), (0, 0), "{case}");
@@ -206,7 +221,7 @@ fn a_hanging_disk_is_found_under_full_load() {
         cluster.run(20 * SECOND);
         let node = cluster.random.below(NODES);
         cluster.machines[node].sickness = Some(Sickness::SlowSyncs(60 * MINUTE));
-        cluster.run(5 * SECOND);
+        run_until_verdict_is_due(&mut cluster, 5 * SECOND);
         assert_eq!(cluster.slow_nodes(), [(node, Cause::Disk)], "seed {seed}");
     }
 }
