@@ -58,6 +58,11 @@ compare-kafka:
 compare-kafka-cluster:
     KLAMM_COMPARE_NODES=3 benches/write-section.sh docs/reference/performance.md three-nodes benches/compare-kafka.sh
 
+# The instructions that small requests cost, as a table; needs Valgrind, and leaves its profiles in target/instructions
+instructions:
+    cargo build --release --bin klamm
+    benches/write-section.sh docs/reference/performance.md instructions benches/instructions/main.py target/release/klamm target/instructions
+
 # Transactions on three nodes beside Kafka's, as a table; KLAMM_COMPARE_SCALE=0.3 for a shorter run
 compare-transactions:
     benches/compare-transactions.sh
