@@ -17,6 +17,7 @@ pub mod full_disk;
 #[cfg(any(test, feature = "chaos"))]
 mod random;
 mod real;
+mod reloads;
 pub(crate) mod reserve;
 mod send;
 #[cfg(feature = "chaos")]
@@ -42,6 +43,7 @@ pub use faulty::{FaultyFs, Io};
 pub use random::Random;
 pub(crate) use real::drop_cache;
 pub use real::{RealFs, RemovedFile, free_in_background, written_bytes};
+pub(crate) use reloads::FileId;
 pub use send::VerifiedRange;
 pub(crate) use send::{Generation, VERIFIED_FOR};
 

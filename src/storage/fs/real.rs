@@ -15,7 +15,7 @@ use rustix::io::Errno;
 use smallvec::SmallVec;
 
 use super::volume::{RealVolume, write_back};
-use super::{File, FileSystem, Lock, Space, Volume, sync_failed};
+use super::{File, FileId, FileSystem, Lock, Space, Volume, sync_failed};
 use klamm_model::Timestamp;
 use klamm_platform::platform;
 
@@ -45,8 +45,7 @@ pub struct RealFs;
 #[derive(Debug)]
 pub(super) struct RealFile {
     file: fs::File,
-    /// Its device and inode.
-    identity: (u64, u64),
+    id: FileId,
     is_sendable: OnceLock<bool>,
 }
 
@@ -63,7 +62,7 @@ impl RealFile {
         }
         Ok(RealFile {
             file,
-            identity: (found.dev(), found.ino()),
+            id: FileId::of(&found),
             is_sendable: OnceLock::new(),
         })
     }
@@ -178,6 +177,7 @@ impl File for RealFile {
     }
 
     fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize> {
+        self.id.note_reload(position);
         let mut read = 0;
         while read < buffer.len() {
             match rustix::io::pread(&self.file, &mut buffer[read..], position + read as u64) {
@@ -191,7 +191,12 @@ impl File for RealFile {
     }
 
     fn read_at_cached(&self, buffer: &mut [u8], position: u64) -> io::Result<Option<usize>> {
-        platform().read_cached(&self.file, buffer, position)
+        let read = platform().read_cached(&self.file, buffer, position)?;
+        // A miss may start the read-ahead.
+        if read != Some(buffer.len()) {
+            self.id.note_reload(position + read.unwrap_or(0) as u64);
+        }
+        Ok(read)
     }
 
     fn read_at_uncached(&self, buffer: &mut [u8], position: u64) -> io::Result<usize> {
@@ -240,7 +245,7 @@ impl File for RealFile {
 
     fn is_displaced(&self, path: &Path) -> bool {
         match fs::metadata(path) {
-            Ok(named) => (named.dev(), named.ino()) != self.identity,
+            Ok(named) => FileId::of(&named) != self.id,
             Err(error) => error.kind() == io::ErrorKind::NotFound,
         }
     }

@@ -71,7 +71,7 @@ impl ReadPlan {
         let ahead = WINDOW_BYTES.min(read.bytes_left());
         let is_cold = platform().cached_bytes(sendable, position..position + ahead)? < ahead / 2;
         let unfinished = is_cold.then(|| state.evictions.clone())?;
-        lock(&read.hints.verifications).forget_from(Offset::ZERO);
+        lock(&read.hints.verifications).forget_all();
         Some(move || {
             file.evict(behind);
             drop(unfinished);

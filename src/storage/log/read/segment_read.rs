@@ -13,7 +13,6 @@ use super::planned_segment::PlannedSegment;
 use super::search::BatchSearch;
 use super::{LogError, OffsetPosition};
 use crate::fs::Generation;
-use klamm_model::lock;
 
 /// The least that is read at once.
 const READ_BYTES_MIN: usize = 4 << 10;
@@ -83,7 +82,6 @@ impl SegmentRead {
     }
 
     pub fn read(&self) -> Result<Bytes, LogError> {
-        lock(&self.hints.verifications).forget_from(self.start.batch.offset);
         let file = &self.segment.file;
         let read = |buffer: &mut [u8], position| file.read_at(buffer, position).map(Some);
         Ok(self.carry_out(&read, Check::Checksums)?.unwrap_or_default())

@@ -5,14 +5,14 @@
 
 use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use super::super::read_buffers::Buffer;
 use super::chunks::{ChunkChecksum, Chunks};
 use super::recent::{Key, Progress};
 use super::{OffsetPosition, ReadBounds, ReadPlan, SegmentRead};
-use crate::fs::{File, VerifiedRange};
-use klamm_model::{Offset, Timestamp, lock};
+use crate::fs::{File, FileId, VerifiedRange};
+use klamm_model::{Offset, lock};
 use klamm_platform::platform;
 use klamm_record::BatchHeader;
 
@@ -20,7 +20,7 @@ const BUFFER_BYTES: usize = 128 << 10;
 /// Less is cheaper to copy.
 const BYTES_MIN: usize = 128 << 10;
 /// The times of files are coarse, so a write that follows another sooner than this may not change them.
-const UNMODIFIED_MS_MIN: i64 = 50;
+const UNMODIFIED_MIN: Duration = Duration::from_millis(50);
 
 /// Valid batches with records, which are still in their file.
 #[derive(Debug)]
@@ -38,9 +38,8 @@ pub struct VerifiedBatches {
 /// A verification in progress. It can begin in the page cache, and continue on a thread that may wait for the disk.
 pub struct Verification {
     plan: SegmentRead,
-    began: Instant,
     pin: Arc<()>,
-    /// `None` if other readers can't use the result.
+    /// `None` unless other readers are to get the result.
     key: Option<Key>,
     progress: Progress,
     /// The header of the next batch and its checksum so far, once a part of it was read.
@@ -59,14 +58,19 @@ impl SegmentRead {
         self.bytes_max().min(self.bytes_to_read()) >= BYTES_MIN
     }
 
-    fn key(&self) -> Option<Key> {
-        let modified = self.segment.file.modified().ok()?;
+    fn key(&self, file: &std::fs::File) -> Option<Key> {
+        let found = file.metadata().ok()?;
+        let (file, modified) = (FileId::of(&found), found.modified().ok()?);
         let upper = self.bounds.upper.min(self.segment.end);
         let bounds = ReadBounds {
             upper,
             ..self.bounds
         };
-        (Timestamp::now() - modified > UNMODIFIED_MS_MIN).then_some(Key { bounds, modified })
+        (modified.elapsed().ok()? > UNMODIFIED_MIN).then_some(Key {
+            bounds,
+            file,
+            modified,
+        })
     }
 }
 
@@ -76,15 +80,15 @@ impl ReadPlan {
         let read = (self.0.as_ref())
             .filter(|read| read.is_large() && read.shortcuts.sendfile.is_some())?;
         let (segment, start) = (&read.segment, read.start.batch);
-        segment
+        let file = segment
             .file
             .sendable_below(start.position + BYTES_MIN as u64)?;
         Some(Verification {
             plan: read.clone(),
-            began: Instant::now(),
             pin: lock(&read.hints.drop_behind).pin(segment.base, start.position)?,
-            key: read.key(),
+            key: read.key(file),
             progress: Progress {
+                began: Instant::now(),
                 first: start,
                 next: start,
                 chunks: Chunks::default(),
@@ -99,23 +103,30 @@ impl Verification {
     /// Takes over the result of another reader's verification, if the pages are still those that it has checked. Returns
     /// whether that has ended this verification. It reads nothing.
     pub fn reuse(&mut self) -> bool {
-        let recent = &self.plan.hints.verifications;
-        self.began = Instant::now();
-        let Some(earlier) = self.key.and_then(|key| lock(recent).find(key, self.began)) else {
+        let Some(earlier) = self.find_earlier() else {
             return false;
         };
-        let positions = earlier.first.position..earlier.next.position;
-        let file = self.plan.segment.file.sendable_below(positions.end);
-        if !file.is_some_and(|file| platform().is_cached(file, positions)) {
-            lock(recent).forget_from(earlier.first.offset);
-            return false;
-        }
-        (self.progress, self.outcome) = (earlier, Some(Outcome::Verified));
+        (self.progress, self.outcome, self.key) = (earlier, Some(Outcome::Verified), None);
         true
+    }
+
+    fn find_earlier(&self) -> Option<Progress> {
+        let key = self.key?;
+        let (earlier, ended) = lock(&self.plan.hints.verifications).find(key, Instant::now())?;
+        let end = earlier.next.position;
+        let file = self.plan.segment.file.sendable_below(end)?;
+        // In this order, since a page may be read again between the two checks.
+        let has_stayed = platform().is_cached(file, earlier.first.position..end)
+            && !key.file.may_be_reloaded(end, ended);
+        has_stayed.then_some(earlier)
     }
 
     /// Continues as far as the page cache reaches. Returns whether it has ended, so that [`Self::finish`] won't block.
     pub fn run_cached(&mut self) -> bool {
+        // The time in a queue doesn't count, since nothing was read yet.
+        if self.progress.chunks.bytes == 0 {
+            self.progress.began = Instant::now();
+        }
         self.run(|file, buffer, position| file.read_at_cached(buffer, position).ok()?);
         self.outcome.is_some()
     }
@@ -123,7 +134,6 @@ impl Verification {
     /// Verifies the rest, and waits for the disk. `None` if an ordinary read is needed.
     pub fn finish(mut self) -> Option<VerifiedBatches> {
         if self.outcome.is_none() {
-            lock(&self.plan.hints.verifications).forget_from(self.progress.next.offset);
             self.run(|file, buffer, position| file.read_at(buffer, position).ok());
         }
         if self.outcome != Some(Outcome::Verified)
@@ -134,14 +144,14 @@ impl Verification {
         let hints = &self.plan.hints;
         hints.record_end(self.plan.segment.base, self.progress.next);
         if let Some(key) = self.key {
-            lock(&hints.verifications).record(key, self.progress.clone(), self.began);
+            lock(&hints.verifications).record(key, self.progress.clone(), Instant::now());
         }
         Some(VerifiedBatches {
             range: VerifiedRange {
                 file: self.plan.segment.file,
                 positions: self.progress.first.position..self.progress.next.position,
                 generation: self.plan.shortcuts.sendfile?,
-                verified_at: self.began,
+                verified_at: self.progress.began,
                 _pin: self.pin,
             },
             bytes: self.progress.chunks.bytes,

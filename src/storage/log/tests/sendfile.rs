@@ -189,20 +189,15 @@ fn a_batch_that_is_damaged_after_its_verification_is_verified_again() {
 
 #[test]
 #[ignore = "needs Linux 6.5 with ext4 or XFS"]
-fn pages_that_read_ahead_has_brought_back_are_verified_again() {
-    let reloads: [fn(&Log); 3] = [
-        |log| assert!(verify(&plan(log, 0, 400_000)).is_some()),
-        |log| assert!(verify(&plan(log, 0, 300_000)).is_some()),
-        |log| assert!(plan(log, 0, 1_000).read().is_ok()),
-    ];
-    for reload in reloads {
-        let (log, second, _dir, _turn) = replayed_log();
-        let file = &log.active.file;
-        file.evict(0..log.active.size);
-        reload(&log);
-        file.read_at(&mut vec![0; 1 << 20], 0).unwrap();
-        assert!(!is_reused(&plan(&log, second, 400_000)));
-    }
+fn pages_that_were_evicted_are_verified_again_whichever_read_has_brought_them_back() {
+    let (log, second, _dir, _turn) = replayed_log();
+    log.active.file.evict(0..log.active.size);
+    assert!(!is_reused(&plan(&log, second, 400_000)));
+    let another_descriptor = RealFs.open_read_only(&log.active.path).unwrap();
+    another_descriptor
+        .read_at(&mut vec![0; 1 << 20], 0)
+        .unwrap();
+    assert!(!is_reused(&plan(&log, second, 400_000)));
 }
 
 /// A log of 50 MB that may drop behind its readers. None of it is cached.
