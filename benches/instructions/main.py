@@ -3,7 +3,7 @@
 
     benches/instructions/main.py BINARY PROFILES
 
-Unlike times, the counts hardly depend on what else the machine does. They leave out the kernel. Each row leaves a
+The counts depend much less than times on what else the machine does. They leave out the kernel. Each row leaves a
 file in the directory PROFILES, in which `callgrind_annotate` shows the functions.
 """
 
@@ -99,7 +99,7 @@ def main() -> None:
     print("| Request | Instructions |\n|---|---|")
     with broker_in_callgrind(sys.argv[1], profiles) as broker:
         for label, instructions in rows(broker):
-            print(f"| {label} | {round(instructions, -2):,.0f} |", flush=True)
+            print(f"| {label} | {instructions:.0f} |", flush=True)
 
 
 if __name__ == "__main__":
