@@ -63,7 +63,7 @@ impl Pipeline {
 pub struct SyncPacer {
     /// Until when the next sync may wait.
     next_start: Option<Uptime>,
-    /// Of the most urgent append since the last sync began.
+    /// The highest urgency of the appends since the last sync began.
     urgency: Option<Urgency>,
     /// How many more syncs begin without a pause.
     unpaced_syncs: u32,

@@ -164,7 +164,7 @@ impl LogKeeper {
         })
     }
 
-    /// Of the partition.
+    /// The partition's name.
     pub fn name(&self) -> &str {
         self.status.name()
     }

@@ -2,7 +2,7 @@
 //!
 //! An append only writes to memory: the page cache, or the tail cache. One sync runs at a time, and covers everything that
 //! was appended before it began. If more was appended meanwhile, the next sync follows. So the slower the disk, the more
-//! appends share a sync. On a fast disk, [`SyncPacer`](klamm_engine::replica::SyncPacer) adds pauses to the same end.
+//! appends share a sync. On a fast disk, [`SyncPacer`](klamm_engine::replica::SyncPacer) adds pauses for the same reason.
 //! With [`CommitRule::Written`] only checkpoints and [`FlushLimits`] cause a sync.
 //!
 //! A sync that can't begin, because the disk is full or no file descriptor is free, is tried again with the next append or
@@ -46,7 +46,7 @@ pub(super) enum FlushTimer {
     Expired,
 }
 
-/// A sync has succeeded or couldn't begin. One that fails halfway ends the process.
+/// A sync has succeeded or couldn't begin. A sync that fails halfway ends the process.
 #[derive(Message)]
 #[rtype(result = "()")]
 pub struct Synced {

@@ -13,13 +13,13 @@ impl ChunkChecksum {
     /// The size of each chunk but the last.
     pub const BYTES: usize = 32 << 10;
 
-    /// Computes it.
+    /// The checksum of a chunk that is in memory.
     pub fn of(chunk: &[u8]) -> ChunkChecksum {
         let crc = crc32c_append(0, chunk);
         ChunkChecksum { seed: 0, crc }
     }
 
-    /// Whether these are the bytes that it was computed from.
+    /// Whether these are the bytes that the checksum was computed from.
     pub fn matches(self, chunk: &[u8]) -> bool {
         crc32c_append(self.seed, chunk) == self.crc
     }

@@ -23,7 +23,7 @@ pub(super) struct Key {
 #[derive(Clone, Debug)]
 pub(super) struct Progress {
     pub began: Instant,
-    /// The first batch to serve, and the batch after those that are verified.
+    /// The first batch to serve, and the first batch that is not verified yet.
     pub first: OffsetPosition,
     pub next: OffsetPosition,
     /// What was read from `first` on.

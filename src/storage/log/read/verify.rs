@@ -100,7 +100,7 @@ impl ReadPlan {
 }
 
 impl Verification {
-    /// Takes over the result of another reader's verification, if the pages are still those that it has checked. Returns
+    /// Takes over the result of another reader's verification, if its pages have stayed in the cache. Returns
     /// whether that has ended this verification. It reads nothing.
     pub fn reuse(&mut self) -> bool {
         let Some(earlier) = self.find_earlier() else {
