@@ -52,6 +52,7 @@ async fn a_move_that_fills_its_disk_is_cancelled() {
     cluster.node(small).stop();
     let _disk = SmallDisk::in_place_of(cluster.node(small).data_dir(), DISK_BYTES);
     cluster.restart(&[small]);
+    cluster.await_all_active(&cluster.client().await).await;
     run(&cluster, "cluster balance on");
     run(&cluster, "topic reassign execute orders --brokers 2");
     eventually("the move is cancelled", || {
