@@ -27,13 +27,15 @@ pub enum VarintError {
     Overflow(u8),
 }
 
+/// Maps 0, -1, 1, -2 and so on to 0, 1, 2, 3.
 #[inline]
-fn zigzag(value: i64) -> u64 {
+pub fn zigzag(value: i64) -> u64 {
     ((value << 1) ^ (value >> 63)) as u64
 }
 
+/// The inverse of [`zigzag`].
 #[inline]
-fn unzigzag(value: u64) -> i64 {
+pub fn unzigzag(value: u64) -> i64 {
     (value >> 1) as i64 ^ -((value & 1) as i64)
 }
 

@@ -3,7 +3,7 @@
 use super::RecordError;
 use super::compression::Chunks;
 use klamm_model::plural;
-use klamm_wire::varint::{self, VarintError};
+use klamm_wire::varint::{self, VarintError, unzigzag, zigzag};
 
 /// The properties for which a topic may refuse a record.
 #[derive(Clone, Copy, Debug)]
@@ -59,46 +59,80 @@ impl DeltaSpan {
 
 /// Checks exactly `count` uncompressed records. `None` if anything is wrong. This is the hot path;
 /// [`walk`] does the same checks, and returns an error that says what is wrong.
-pub(super) fn walk_in_place(mut rest: &[u8], count: i32) -> Option<Summary> {
-    let mut summary = Summary::EMPTY;
-    for expected in 0..count {
-        let length = usize::try_from(varint::read_i64(&mut rest).ok()?).ok()?;
-        let (record, after) = rest.split_at_checked(length)?;
-        rest = after;
-        let (_attributes, mut fields) = record.split_first()?;
-        summary
-            .timestamps
-            .include(varint::read_i64(&mut fields).ok()?);
-        if varint::read_i64(&mut fields).ok()? != expected as i64 {
+pub(super) fn walk_in_place(records: &[u8], count: i32) -> Option<Summary> {
+    let (mut summary, mut cursor) = (Summary::EMPTY, Cursor { records, at: 0 });
+    for index in 0..count {
+        let length = cursor.length()?;
+        let end = cursor.at + length;
+        // The record's attributes, which are unused.
+        cursor.at += 1;
+        summary.timestamps.include(unzigzag(cursor.zigzagged()?));
+        if cursor.zigzagged()? != zigzag(index.into()) {
             return None;
         }
-        summary.all_have_keys &= skip_in_place(&mut fields)? == Field::Bytes;
-        skip_in_place(&mut fields)?;
-        let headers = varint::read_i64(&mut fields).ok()?;
-        if headers < 0 || headers > i32::MAX as i64 {
-            return None;
+        summary.all_have_keys &= cursor.skip_optional()? == Field::Bytes;
+        cursor.skip_optional()?;
+        for _header in 0..cursor.length()? {
+            let key_length = cursor.length()?;
+            cursor.at += key_length;
+            cursor.skip_optional()?;
         }
-        for _ in 0..headers {
-            let key = usize::try_from(varint::read_i64(&mut fields).ok()?).ok()?;
-            fields = fields.get(key..)?;
-            skip_in_place(&mut fields)?;
-        }
-        if !fields.is_empty() {
+        if cursor.at != end {
             return None;
         }
     }
-    rest.is_empty().then_some(summary)
+    (cursor.at == records.len()).then_some(summary)
 }
 
-/// Skips a length and as many bytes. The length -1 stands for `None`.
-#[inline(always)]
-fn skip_in_place(rest: &mut &[u8]) -> Option<Field> {
-    let length = varint::read_i64(rest).ok()?;
-    if length == -1 {
-        return Some(Field::None);
+/// A position in uncompressed records. Skipping may take it past their end, and then the next read fails. This needs
+/// fewer instructions than a slice that shrinks.
+struct Cursor<'a> {
+    records: &'a [u8],
+    at: usize,
+}
+
+impl Cursor<'_> {
+    /// Reads a varint, and leaves it in zigzag encoding.
+    #[inline(always)]
+    fn zigzagged(&mut self) -> Option<u64> {
+        let first = u64::from(*self.records.get(self.at)?);
+        if first < 0x80 {
+            self.at += 1;
+            return Some(first);
+        }
+        let second = u64::from(*self.records.get(self.at + 1)?);
+        if second < 0x80 {
+            self.at += 2;
+            return Some(first - 0x80 + (second << 7));
+        }
+        let mut rest = &self.records[self.at..];
+        let value = varint::read_i64(&mut rest).ok()?;
+        self.at = self.records.len() - rest.len();
+        Some(zigzag(value))
     }
-    *rest = rest.get(usize::try_from(length).ok()?..)?;
-    Some(Field::Bytes)
+
+    #[inline(always)]
+    fn length(&mut self) -> Option<usize> {
+        length_of(self.zigzagged()?)
+    }
+
+    /// Skips a length and as many bytes. The length -1 stands for `None`.
+    #[inline(always)]
+    fn skip_optional(&mut self) -> Option<Field> {
+        let zigzagged = self.zigzagged()?;
+        if zigzagged == zigzag(-1) {
+            return Some(Field::None);
+        }
+        self.at += length_of(zigzagged)?;
+        Some(Field::Bytes)
+    }
+}
+
+/// `None` unless the number is from 0 to `i32::MAX`.
+#[inline(always)]
+fn length_of(zigzagged: u64) -> Option<usize> {
+    let is_length = zigzagged & !zigzag(i32::MAX.into()) == 0;
+    is_length.then_some((zigzagged >> 1) as usize)
 }
 
 /// Whether a key or value is there.
