@@ -49,7 +49,7 @@ const BLOCK_BYTES: usize = 4 << 10;
 #[derive(Debug)]
 pub(crate) struct Appended {
     pub file: Arc<dyn File>,
-    pub path: PathBuf,
+    pub path: Arc<Path>,
     pub position: u64,
     pub bytes: Vec<u8>,
 }

@@ -70,7 +70,7 @@ impl Rig {
         self.journal.add(
             Appended {
                 file,
-                path,
+                path: path.into(),
                 position,
                 bytes,
             },

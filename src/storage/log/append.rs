@@ -19,6 +19,9 @@ pub(super) const STAMP_END: usize = 16;
 /// Batches up to this size are copied, which is cheaper than a slice of their own.
 const COPY_BYTES_MAX: usize = 2 << 10;
 
+/// The parts of a write: usually those of one batch, and the zeros that may follow.
+pub(super) type Slices<'a> = SmallVec<[IoSlice<'a>; 3]>;
+
 /// The stamped bytes that replace the start of a batch.
 pub(super) struct Head {
     bytes: [u8; BatchHeader::LEN],
@@ -65,16 +68,12 @@ impl StagedBatches {
         self.headers.push(header);
     }
 
-    fn slices(&self) -> Vec<IoSlice<'_>> {
-        // One more for the zeros that may follow.
-        let mut slices = Vec::with_capacity(self.parts.len() + 1);
-        for part in &self.parts {
-            slices.push(match part {
-                Part::Copied(range) => IoSlice::new(&self.copied[range.start..range.end]),
-                Part::Shared(bytes) => IoSlice::new(bytes),
-            });
-        }
-        slices
+    fn slices(&self) -> Slices<'_> {
+        let slices = self.parts.iter().map(|part| match part {
+            Part::Copied(range) => IoSlice::new(&self.copied[range.start..range.end]),
+            Part::Shared(bytes) => IoSlice::new(bytes),
+        });
+        slices.collect()
     }
 }
 
@@ -281,11 +280,7 @@ impl Log {
         Ok(())
     }
 
-    fn append_buffered(
-        &mut self,
-        parts: &mut Vec<IoSlice<'_>>,
-        bytes: u64,
-    ) -> Result<(), LogError> {
+    fn append_buffered(&mut self, parts: &mut Slices<'_>, bytes: u64) -> Result<(), LogError> {
         let active = &mut self.active;
         let written = active.write(&*self.fs, parts, bytes, self.config.segment_bytes);
         written.map_err(|(source, not_cut)| {

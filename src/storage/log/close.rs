@@ -104,9 +104,9 @@ impl Log {
         });
         CloseJob {
             fs: self.fs.clone(),
-            dir: self.dir.clone(),
+            dir: self.dir.to_path_buf(),
             active: self.active.file.clone(),
-            active_path: self.active.path.clone(),
+            active_path: self.active.path.to_path_buf(),
             active_size: self.active.size,
             end,
             sync: self.begin_sync(),

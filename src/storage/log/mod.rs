@@ -69,7 +69,7 @@ mod tests;
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
-use std::path::PathBuf;
+use std::path::Path;
 use std::sync::Arc;
 
 pub use close::CloseJob;
@@ -189,7 +189,7 @@ pub struct AppendedBatch {
 #[derive(Debug)]
 pub struct Log {
     fs: Arc<dyn FileSystem>,
-    dir: PathBuf,
+    dir: Arc<Path>,
     marker: LogMarker,
     config: LogConfig,
     /// In the order of their offsets. `active` follows them.
@@ -317,7 +317,7 @@ impl Log {
         self.checkpoint_number.set(number);
         CheckpointJob {
             fs: self.fs.clone(),
-            dir: self.dir.clone(),
+            dir: self.dir.to_path_buf(),
             checkpoint,
             order: self.checkpoint_order.clone(),
             number,

@@ -441,7 +441,7 @@ impl Recovery {
         self.epochs.truncate_start(start);
         Log {
             fs: self.fs,
-            dir: self.dir,
+            dir: self.dir.into(),
             marker: self.marker,
             config: self.config,
             sealed: sealed.into_iter().map(Arc::new).collect(),

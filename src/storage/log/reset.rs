@@ -114,7 +114,7 @@ impl Log {
         };
         Ok(ResetJob {
             fs: self.fs.clone(),
-            dir: self.dir.clone(),
+            dir: self.dir.to_path_buf(),
             offset,
             now,
             leftovers: self.leftovers.clone(),

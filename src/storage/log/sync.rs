@@ -3,8 +3,10 @@
 
 use std::borrow::Cow;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
+
+use smallvec::SmallVec;
 
 use super::segment::{LOG_SUFFIX, segment_path};
 use super::{Log, LogError};
@@ -143,10 +145,10 @@ impl Unsynced {
 #[derive(Debug)]
 pub struct SyncJob {
     fs: Arc<dyn FileSystem>,
-    dir: PathBuf,
-    files: Vec<Arc<dyn File>>,
+    dir: Arc<Path>,
+    files: SmallVec<[Arc<dyn File>; 1]>,
     names: Names,
-    first_checkpoint: Option<CheckpointJob>,
+    first_checkpoint: Option<Box<CheckpointJob>>,
     small_append: Option<Appended>,
     covers: SyncPoint,
     _lease: Lease,
@@ -176,7 +178,7 @@ impl SyncJob {
 
     /// The checkpoint of a new log, which may be written before the job runs.
     pub(crate) fn first_checkpoint(&self) -> Option<CheckpointJob> {
-        self.first_checkpoint.clone()
+        self.first_checkpoint.as_deref().cloned()
     }
 
     /// If all that the job covers is a few bytes at the end of the active segment, the journal can commit these instead.
@@ -208,7 +210,8 @@ impl Log {
         if self.synced_offset == self.end_offset && self.unsynced.names() == Names::Unchanged {
             return None;
         }
-        let mut files: Vec<_> = self.unsynced.files.iter().map(|f| f.file.clone()).collect();
+        let mut files =
+            SmallVec::from_iter(self.unsynced.files.iter().map(|sealed| sealed.file.clone()));
         if self.active.size > 0 {
             files.push(self.active.file.clone());
         }
@@ -219,7 +222,7 @@ impl Log {
             dir: self.dir.clone(),
             files,
             names: self.unsynced.names(),
-            first_checkpoint: self.unsynced.new_log.then(|| self.checkpoint()),
+            first_checkpoint: self.unsynced.new_log.then(|| self.checkpoint().into()),
             small_append: self.active.small_append().filter(|_| is_plain),
             covers: SyncPoint {
                 offset: self.end_offset,
@@ -244,7 +247,7 @@ impl Log {
                 let path = segment_path(&self.dir, files[0].segment, LOG_SUFFIX);
                 (&files[0].file, Cow::Owned(path))
             });
-        let mut segments = sealed.chain([(&self.active.file, Cow::Borrowed(&self.active.path))]);
+        let mut segments = sealed.chain([(&self.active.file, Cow::Borrowed(&*self.active.path))]);
         let displaced = segments.find(|(file, path)| file.is_displaced(path));
         let Some((_, path)) = displaced.filter(|_| !self.has_failed()) else {
             return Ok(());

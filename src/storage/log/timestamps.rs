@@ -93,7 +93,7 @@ impl Log {
         let active = self.active.base < upper && self.end_offset > log_start;
         TimeLookup {
             fs: self.fs.clone(),
-            dir: self.dir.clone(),
+            dir: self.dir.to_path_buf(),
             query,
             log_start,
             upper,

@@ -30,12 +30,12 @@ pub(crate) struct RequestTrace {
 }
 
 impl RequestTrace {
-    /// `None` unless it is this request's turn. `batches` counts its batches.
-    pub fn sample(arrived: Instant, batches: impl FnOnce() -> usize) -> Option<Box<RequestTrace>> {
+    /// `None` unless it is this request's turn.
+    pub fn sample(arrived: Instant, batches: usize) -> Option<Box<RequestTrace>> {
         if NEXT_SAMPLE.get().is_some_and(|next| arrived < next) {
             return None;
         }
-        let pause = SAMPLE_INTERVAL.saturating_mul(batches().try_into().unwrap_or(u32::MAX));
+        let pause = SAMPLE_INTERVAL.saturating_mul(batches.try_into().unwrap_or(u32::MAX));
         NEXT_SAMPLE.set(Some(arrived + pause.min(SAMPLE_INTERVAL_MAX)));
         let batches = Vec::new();
         Some(Box::new(RequestTrace { arrived, batches }))

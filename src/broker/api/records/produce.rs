@@ -115,6 +115,8 @@ pub fn begin(
     } = to;
     let now = Timestamp::now();
     let deadline = Uptime::after(wait_time(request.timeout_ms));
+    let topics = request.topic_data.iter();
+    let batches = topics.map(|topic| topic.partition_data.len()).sum();
     let mut pending = PendingProduce {
         acks: Acks::from_code(request.acks),
         predates_abortable: session.predates(ABORTABLE_VERSION),
@@ -122,16 +124,10 @@ pub fn begin(
             responses: Vec::with_capacity(request.topic_data.len()),
             ..Default::default()
         },
-        batches: Vec::new(),
+        batches: Vec::with_capacity(batches),
         waiting_for: 0,
         unconfirmed: session.unconfirmed.clone(),
-        trace: RequestTrace::sample(arrived, || {
-            request
-                .topic_data
-                .iter()
-                .map(|it| it.partition_data.len())
-                .sum()
-        }),
+        trace: RequestTrace::sample(arrived, batches),
     };
     let of_transaction = rights::check_transaction(session, &request);
     let version = session.transaction_version(ADDS_PARTITIONS_VERSION);

@@ -287,7 +287,7 @@ impl Log {
         }
         Ok(Some(Compaction {
             fs: self.fs.clone(),
-            dir: self.dir.clone(),
+            dir: self.dir.to_path_buf(),
             segments: cleanable,
             dirty_from,
             cleanable_to,
@@ -406,7 +406,7 @@ impl Log {
         drop(leftovers);
         Ok(ReplacedSegments {
             fs: self.fs.clone(),
-            dir: self.dir.clone(),
+            dir: self.dir.to_path_buf(),
             leftovers: self.leftovers.clone(),
             _lease: self.lease.clone(),
         })

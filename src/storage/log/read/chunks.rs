@@ -1,6 +1,6 @@
 //! Checksums of a read's chunks, with which a part of it can be checked if it has to be read again.
 
-use klamm_record::checksum::crc32c_append;
+use klamm_record::checksum::{crc32c, crc32c_append};
 
 /// The CRC-32C of a chunk. It may start from any value, so a chunk within a batch can share that batch's computation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,7 +15,7 @@ impl ChunkChecksum {
 
     /// The checksum of a chunk that is in memory.
     pub fn of(chunk: &[u8]) -> ChunkChecksum {
-        let crc = crc32c_append(0, chunk);
+        let crc = crc32c(chunk);
         ChunkChecksum { seed: 0, crc }
     }
 

@@ -2,6 +2,7 @@
 
 use std::io::{self, ErrorKind, IoSlice};
 use std::ops::Range;
+use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -31,7 +32,7 @@ impl ReadPlan {
                 size: place.len() as u64,
                 file: Arc::new(InMemory(batches.slice(place))),
                 direct: None,
-                dir: "(bucket)".into(),
+                dir: Path::new("(bucket)").into(),
                 base: covered.start,
                 end: covered.end,
                 epochs: Default::default(),

@@ -1,6 +1,6 @@
 //! A segment as it was when a read was planned, and what its batches must look like.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::super::direct::DirectFile;
@@ -16,7 +16,7 @@ pub(super) struct PlannedSegment {
     pub file: Arc<dyn File>,
     /// The same file, while it is written directly.
     pub direct: Option<Arc<DirectFile>>,
-    pub dir: PathBuf,
+    pub dir: Arc<Path>,
     pub base: Offset,
     /// The offset where the next segment starts.
     pub end: Offset,

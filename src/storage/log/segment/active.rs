@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use super::super::LogError;
+use super::super::append::Slices;
 use super::super::direct::{DirectWrites, WriteRate};
 use super::super::indexer::Indexer;
 use super::super::preallocation::{Growth, Preallocation, SyncSize};
@@ -24,7 +25,7 @@ use klamm_record::BatchHeader;
 pub(in super::super) struct ActiveSegment {
     pub base: Offset,
     pub file: Arc<dyn File>,
-    pub path: PathBuf,
+    pub path: Arc<Path>,
     pub size: u64,
     /// The largest timestamp of the first batch, for rolling by time.
     pub first_timestamp: Option<Timestamp>,
@@ -49,7 +50,7 @@ impl ActiveSegment {
         ActiveSegment {
             base: indexer.base,
             file,
-            path,
+            path: path.into(),
             size,
             first_timestamp: None,
             since,
@@ -82,7 +83,7 @@ impl ActiveSegment {
     pub fn write(
         &mut self,
         fs: &dyn FileSystem,
-        parts: &mut Vec<IoSlice<'_>>,
+        parts: &mut Slices<'_>,
         bytes: u64,
         segment_bytes: u64,
     ) -> Result<(), (io::Error, Option<io::Error>)> {
