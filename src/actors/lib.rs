@@ -44,6 +44,7 @@ pub mod supervisor;
 pub mod thread_pool;
 pub mod tier;
 pub mod transactions;
+pub mod wake_filter;
 
 #[cfg(feature = "chaos")]
 pub mod chaos;

@@ -42,6 +42,7 @@ use super::warnings::explain;
 use super::writer::{Outbox, Outgoing};
 use klamm_actors::partition::{AppendReplies, Pipeline};
 use klamm_actors::status::{ActorStatus, Gauges, Registration, gauge};
+use klamm_actors::wake_filter::filter_future;
 use klamm_api::produce::{Appends, PendingProduce, RequestAppends};
 use klamm_api::request_times::answered;
 use klamm_api::response_memory::ResponseHold;
@@ -368,7 +369,7 @@ impl Actor for Connection {
 
     fn started(&mut self, actor: &mut Self::Context) {
         self.limit_login_time(actor);
-        let stopping = self.session.stopping().clone().cancelled_owned();
+        let stopping = filter_future(self.session.stopping().clone().cancelled_owned());
         actor.spawn(stopping.into_actor(self).map(|(), connection, actor| {
             connection.reading = Reading::Nothing;
             connection.finish_requests(actor);

@@ -88,11 +88,11 @@ impl SyncPacer {
         self.urgency = self.urgency.max(Some(urgency));
     }
 
-    /// Whether the next sync should wait for another append, for at most [`PAUSE_MAX`].
-    pub fn pauses(&self, now: Uptime) -> bool {
+    /// Whether the next sync should wait for another append, for at most [`PAUSE_MAX`]. Most answers don't depend on the time.
+    pub fn pauses(&self, now: impl FnOnce() -> Uptime) -> bool {
         self.urgency == Some(Urgency::Pipelined)
             && self.unpaced_syncs == 0
-            && Some(now) < self.next_start
+            && Some(now()) < self.next_start
     }
 
     /// A sync begins, which covers all appends so far.

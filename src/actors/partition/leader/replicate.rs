@@ -18,6 +18,7 @@ use crate::partition::planned_read::PlannedRead;
 use crate::replication::{
     FollowerReply, LeaderInbox, LinkEvent, PushMessage, Replicator, SendOutcome, Turn, TurnGranted,
 };
+use crate::wake_filter::run_later;
 use klamm_engine::metadata::TopicConfig;
 use klamm_engine::replica::{Epochs, Pace, Push, PushPlan, ThrottledPush};
 use klamm_engine::supervision::Assignment;
@@ -125,8 +126,10 @@ pub struct FollowerReplied {
 impl PartitionLeader {
     /// Follows each change of a replica's position. Pushes to each follower what it lacks, as far as its link allows.
     pub(super) fn push_all(&mut self, context: &mut Context<Self>) {
-        let tally = &self.pushing.replicator.tally;
-        tally.add(self.replica.time_race(tally.threshold(), Uptime::now()));
+        if self.replica.is_racing() {
+            let tally = &self.pushing.replicator.tally;
+            tally.add(self.replica.time_race(tally.threshold(), Uptime::now()));
+        }
         let followers: Vec<BrokerId> = self.replica.followers().collect();
         self.pushing.turns.retain(|id, _| followers.contains(id));
         for to in followers {
@@ -288,7 +291,7 @@ impl PartitionLeader {
             return;
         }
         self.pushing.recheck_scheduled = true;
-        context.run_later(RECHECK_INTERVAL, |leader, context| {
+        run_later(context, RECHECK_INTERVAL, |leader, context| {
             leader.pushing.recheck_scheduled = false;
             leader.replica.tick(Uptime::now());
             leader.propose_isr(context);

@@ -10,6 +10,7 @@ use actix::prelude::*;
 
 use super::{LogActor, LogKeeper};
 use crate::status::ActorStatus;
+use crate::wake_filter::run_later;
 use klamm_model::{Now, Offset};
 use klamm_storage::cleaner::{LogOwner, ReplaceReply};
 use klamm_storage::log::{CompactionOutcome, LogError, Replacement};
@@ -64,7 +65,7 @@ impl LogKeeper {
             .settings()
             .backoff
             .saturating_sub(waited);
-        context.run_later(rest.min(BACKOFF_STEP), move |actor, context| {
+        run_later(context, rest.min(BACKOFF_STEP), move |actor, context| {
             if rest > BACKOFF_STEP {
                 return actor
                     .keeper()

@@ -57,6 +57,8 @@ pub struct LogKeeper {
     workers: LogWorkers,
     sync: Sync,
     pacer: SyncPacer,
+    /// The actor, from its first sync on. A new address for each sync would take two allocations.
+    synced_to: Option<Arc<Recipient<Synced>>>,
     sync_retry: SyncRetry,
     flush: FlushLimits,
     flush_timer: FlushTimer,
@@ -123,6 +125,7 @@ impl LogKeeper {
             workers,
             sync: Sync::Idle,
             pacer: SyncPacer::default(),
+            synced_to: None,
             sync_retry: SyncRetry::Off,
             flush: FlushLimits::NONE,
             flush_timer: FlushTimer::Off,
@@ -137,9 +140,7 @@ impl LogKeeper {
     /// Syncs what isn't on disk yet, and schedules retention and compaction. To be called when the actor has started.
     pub fn started<A: LogActor>(&mut self, context: &mut Context<A>) {
         self.sync_if_due(context);
-        context.run_interval(self.settings.retention_interval, |actor, _| {
-            Self::check_retention(actor)
-        });
+        self.schedule_retention(context);
         self.schedule_compaction(Duration::ZERO, context);
     }
 

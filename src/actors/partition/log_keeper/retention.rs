@@ -1,11 +1,25 @@
 //! Deletes the log's old segments.
 
+use actix::Context;
+
 use super::{LogActor, LogKeeper};
+use crate::wake_filter::run_later;
 use klamm_model::{Now, Offset, Timestamp};
 use klamm_storage::log::{LogError, RemovalJob};
 use klamm_storage::syncer::abort_if_fatal;
 
 impl LogKeeper {
+    pub(super) fn schedule_retention<A: LogActor>(&self, context: &mut Context<A>) {
+        run_later(
+            context,
+            self.settings.retention_interval,
+            |actor, context| {
+                Self::check_retention(actor);
+                actor.keeper().schedule_retention(context);
+            },
+        );
+    }
+
     pub fn check_retention(actor: &mut impl LogActor) {
         let now = actor.keeper().retention_clock.time(Now::read());
         if actor.keeper().apply_retention(now) {

@@ -9,6 +9,7 @@
 //! after [`SYNC_RETRY_DELAY`].
 
 use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
 use actix::prelude::*;
@@ -167,7 +168,7 @@ impl LogKeeper {
         if self.sync == Sync::InFlight {
             return;
         }
-        match (&self.sync, self.pacer.pauses(Uptime::now())) {
+        match (&self.sync, self.pacer.pauses(Uptime::now)) {
             (Sync::Paused(_), true) => {}
             (Sync::Paused(timer), false) => {
                 context.cancel_future(*timer);
@@ -206,7 +207,8 @@ impl LogKeeper {
         self.sync = Sync::InFlight;
         self.pacer.sync_began(cause, Uptime::now());
         let status = self.status.clone();
-        let actor = context.address();
+        let address = || Arc::new(context.address().recipient());
+        let actor = self.synced_to.get_or_insert_with(address).clone();
         let done = move |covered| {
             status.message_sent();
             actor.do_send(Synced { covered });

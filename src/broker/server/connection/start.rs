@@ -20,6 +20,7 @@ use crate::request_order::RequestOrder;
 use crate::socket::{Socket, SocketReader, SocketWriter};
 use crate::writer::{Outbox, write_and_close};
 use klamm_actors::status::{ActorStatus, Kind};
+use klamm_actors::wake_filter::filter_stream;
 use klamm_api::{ApiContext, Session};
 use klamm_security::audit::LoginEvent;
 use klamm_security::authentication::{ListenerSettings, Login, TlsSession};
@@ -70,7 +71,7 @@ impl Connection {
             &session,
         );
         Connection::create(|actor| {
-            actor.add_stream(arrivals);
+            actor.add_stream(filter_stream(arrivals));
             actor.spawn(close_on_request(close_request, reader));
             status.started();
             #[cfg(feature = "chaos")]

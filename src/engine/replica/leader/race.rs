@@ -62,6 +62,11 @@ impl<P> LeaderReplica<P> {
         });
     }
 
+    /// Whether [`Self::time_race`] has anything to do.
+    pub fn is_racing(&self) -> bool {
+        self.race.is_some()
+    }
+
     /// Notes which replicas have finished the race. Returns the waits that are due to be counted.
     pub fn time_race(&mut self, threshold: Threshold, now: Uptime) -> Vec<(BrokerId, Waits)> {
         let Some(mut race) = self.race.take() else {

@@ -49,7 +49,7 @@ fn simulate(load: Load, mut pipeline: Pipeline, least: Urgency) -> Outcome {
             SyncCause::PauseTimedOut
         } else if running.is_some() || unsynced == 0 || !(sends || synced.is_some()) {
             continue;
-        } else if pacer.pauses(now) {
+        } else if pacer.pauses(|| now) {
             paused_since.get_or_insert(now_us);
             continue;
         } else {
@@ -92,7 +92,7 @@ fn an_awaited_request_ends_the_pause_of_other_producers() {
     pacer.sync_began(SyncCause::Unpaced, Uptime(7));
     let pauses = [Urgency::Pipelined, Urgency::Awaited, Urgency::Pipelined].map(|urgency| {
         pacer.appended(urgency);
-        pacer.pauses(Uptime(7))
+        pacer.pauses(|| Uptime(7))
     });
     assert_eq!(pauses, [true, false, false]);
 }
