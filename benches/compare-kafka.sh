@@ -138,6 +138,7 @@ ceilings() {
     row 'loopback TCP, MB/s' "$(figure_after '1 MiB writes')"
     row 'from loopback TCP to the page cache, CPU s per GB' "$(figure_after 'to the page cache')"
     row 'from loopback TCP directly to the disk, CPU s per GB' "$(figure_after 'directly to the disk')"
+    row 'from the page cache to loopback TCP, CPU s per GB' "$(figure_after 'cache to loopback TCP')"
 }
 
 # The ticks for which the host of a virtual machine has withheld its cores.

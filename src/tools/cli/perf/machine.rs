@@ -7,6 +7,7 @@
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::net::{TcpListener, TcpStream};
+use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -55,6 +56,8 @@ pub struct Machine {
     pub taking_in: CpuCost,
     /// The same with direct writes and syncs, where the broker can use those.
     pub taking_in_directly: Option<CpuCost>,
+    /// CPU time for sending a cached file to a socket, where the broker can use `sendfile`.
+    pub sending_out: Option<CpuCost>,
 }
 
 /// The results for the disk alone, measured before and after a load.
@@ -70,6 +73,8 @@ pub fn run(args: Args) -> Result<(), CliError> {
     let (dir, loopback) = (&args.dir, |error| CliError::io("loopback", error));
     let copying =
         |error| CliError::io(format!("copying from loopback to {}", dir.display()), error);
+    let sending =
+        |error| CliError::io(format!("sending from {} to loopback", dir.display()), error);
     let machine = Machine {
         disk_synced_1_mib: disk.synced_1_mib,
         disk_synced_4_mib: disk.synced_4_mib,
@@ -79,6 +84,7 @@ pub fn run(args: Args) -> Result<(), CliError> {
         loopback_round_trip: loopback_round_trips().map_err(loopback)?,
         taking_in: socket_to_page_cache(dir).map_err(copying)?,
         taking_in_directly: socket_to_disk(dir).map_err(copying)?,
+        sending_out: page_cache_to_socket(dir).map_err(sending)?,
     };
     args.output.print(&machine, || text(&machine))
 }
@@ -97,6 +103,8 @@ fn failed_in(dir: &Path) -> impl Fn(io::Error) -> CliError + '_ {
 }
 
 fn text(machine: &Machine) -> Text {
+    let if_supported =
+        |cost: &Option<CpuCost>| (cost.as_ref()).map_or("not supported here".into(), CpuCost::line);
     lines(&[
         ("disk, a sync each MiB", machine.disk_synced_1_mib.line()),
         ("disk, a sync each 4 MiB", machine.disk_synced_4_mib.line()),
@@ -116,8 +124,11 @@ fn text(machine: &Machine) -> Text {
         ),
         (
             "from loopback TCP directly to the disk",
-            (machine.taking_in_directly.as_ref())
-                .map_or("not supported here".into(), |it| it.line()),
+            if_supported(&machine.taking_in_directly),
+        ),
+        (
+            "from the page cache to loopback TCP",
+            if_supported(&machine.sending_out),
         ),
     ])
 }
@@ -170,11 +181,8 @@ fn small_syncs(dir: &Path) -> io::Result<Percentiles> {
 }
 
 fn loopback_throughput() -> io::Result<Rate> {
-    let (mut sender, mut receiver) = loopback_pair()?;
-    let reader = thread::spawn(move || {
-        let mut buffer = vec![0; MIB];
-        (0..ALL_ROUNDS_BYTES / MIB).try_for_each(|_| receiver.read_exact(&mut buffer))
-    });
+    let (mut sender, receiver) = loopback_pair()?;
+    let reader = receive_all_rounds(receiver);
     let block = noise(MIB);
     let rounds = rounds(ClockId::Monotonic, MIB, || sender.write_all(&block))?;
     join(reader)?;
@@ -219,6 +227,39 @@ fn receiving_cost(mut store: impl FnMut(&[u8]) -> io::Result<()>) -> io::Result<
     })?;
     join(client)?;
     Ok(CpuCost::of_rounds(ROUND_BYTES, &rounds))
+}
+
+/// The CPU time for sending cached bytes without looking at them: a lower limit for serving consumers. `None` without
+/// `sendfile`.
+fn page_cache_to_socket(dir: &Path) -> io::Result<Option<CpuCost>> {
+    let open = |path: &Path| File::options().read(true).write(true).open(path);
+    let mut file = scratch_file_with(dir, ROUND_BYTES, open)?;
+    if !platform().prepare_sending(&file) {
+        return Ok(None);
+    }
+    file.write_all(&noise(MIB).repeat(ROUND_BYTES / MIB))?;
+    let (sender, receiver) = loopback_pair()?;
+    let client = receive_all_rounds(receiver);
+    let rounds = rounds(ClockId::ThreadCPUTime, ROUND_BYTES, || {
+        let mut position = 0;
+        while position < ROUND_BYTES as u64 {
+            let step = position..(position + MIB as u64).min(ROUND_BYTES as u64);
+            match platform().send_cached(&file, step, sender.as_fd())? {
+                0 => return Err(io::Error::other("the page cache has no room for the file")),
+                sent => position += sent as u64,
+            }
+        }
+        Ok(())
+    })?;
+    join(client)?;
+    Ok(Some(CpuCost::of_rounds(ROUND_BYTES, &rounds)))
+}
+
+fn receive_all_rounds(mut receiver: TcpStream) -> thread::JoinHandle<io::Result<()>> {
+    thread::spawn(move || {
+        let mut buffer = vec![0; MIB];
+        (0..ALL_ROUNDS_BYTES / MIB).try_for_each(|_| receiver.read_exact(&mut buffer))
+    })
 }
 
 fn loopback_round_trips() -> io::Result<Percentiles> {
