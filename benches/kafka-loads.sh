@@ -170,6 +170,8 @@ replay_again_and_again() {
 
 traffic_by_java() {
     local label="Java, $java_partitions partitions, $java_records_s/s"
+    # The clients' optimising compiler would fill a core for most of the load, and its delays would be measured.
+    local jvm_options=("${jvm_options[@]}" -XX:TieredStopAtLevel=1)
     new_topic_name
     librdkafka create --topic "$topic" --partitions $java_partitions
     throughput "$label" java_client Traffic "$address" "$topic" $java_partitions \
