@@ -3,7 +3,9 @@
 use super::RecordError;
 use super::compression::Chunks;
 use klamm_model::plural;
-use klamm_wire::varint::{self, VarintError, unzigzag, zigzag};
+use klamm_wire::varint::{
+    self, VARINT_BYTES_MAX, VARLONG_BYTES_MAX, VarintError, unzigzag, zigzag,
+};
 
 /// The properties for which a topic may refuse a record.
 #[derive(Clone, Copy, Debug)]
@@ -66,8 +68,9 @@ pub(super) fn walk_in_place(records: &[u8], count: i32) -> Option<Summary> {
         let end = cursor.at + length;
         // The record's attributes, which are unused.
         cursor.at += 1;
-        summary.timestamps.include(unzigzag(cursor.zigzagged()?));
-        if cursor.zigzagged()? != zigzag(index.into()) {
+        let timestamp_delta = unzigzag(cursor.zigzagged(VARLONG_BYTES_MAX)?);
+        summary.timestamps.include(timestamp_delta);
+        if cursor.zigzagged(VARINT_BYTES_MAX)? != zigzag(index.into()) {
             return None;
         }
         summary.all_have_keys &= cursor.skip_optional()? == Field::Bytes;
@@ -92,9 +95,9 @@ struct Cursor<'a> {
 }
 
 impl Cursor<'_> {
-    /// Reads a varint, and leaves it in zigzag encoding.
+    /// Reads a varint of at most `bytes_max`, and leaves it in zigzag encoding.
     #[inline(always)]
-    fn zigzagged(&mut self) -> Option<u64> {
+    fn zigzagged(&mut self, bytes_max: usize) -> Option<u64> {
         let first = u64::from(*self.records.get(self.at)?);
         if first < 0x80 {
             self.at += 1;
@@ -105,21 +108,22 @@ impl Cursor<'_> {
             self.at += 2;
             return Some(first - 0x80 + (second << 7));
         }
-        let mut rest = &self.records[self.at..];
+        let end = self.records.len().min(self.at + bytes_max);
+        let mut rest = &self.records[self.at..end];
         let value = varint::read_i64(&mut rest).ok()?;
-        self.at = self.records.len() - rest.len();
+        self.at = end - rest.len();
         Some(zigzag(value))
     }
 
     #[inline(always)]
     fn length(&mut self) -> Option<usize> {
-        length_of(self.zigzagged()?)
+        length_of(self.zigzagged(VARINT_BYTES_MAX)?)
     }
 
     /// Skips a length and as many bytes. The length -1 stands for `None`.
     #[inline(always)]
     fn skip_optional(&mut self) -> Option<Field> {
-        let zigzagged = self.zigzagged()?;
+        let zigzagged = self.zigzagged(VARINT_BYTES_MAX)?;
         if zigzagged == zigzag(-1) {
             return Some(Field::None);
         }
@@ -144,12 +148,23 @@ enum Field {
 
 /// The bytes of uncompressed or decompressed records.
 pub(super) trait Source {
-    fn varint(&mut self) -> Result<i64, RecordError>;
+    fn varlong(&mut self) -> Result<i64, RecordError>;
     fn skip(&mut self, bytes: usize) -> Result<(), RecordError>;
     /// Increases by one with every byte. Only differences have a meaning.
     fn position(&self) -> usize;
     /// Fails if bytes follow the last record.
     fn end(&mut self) -> Result<(), RecordError>;
+
+    /// Every number but the timestamp. Java's consumers fail on more than five bytes, even if those are only padding.
+    #[inline]
+    fn varint(&mut self) -> Result<i64, RecordError> {
+        let start = self.position();
+        let value = self.varlong()?;
+        match self.position() - start {
+            ..=VARINT_BYTES_MAX => Ok(value),
+            _ => Err(VarintError::TooLong(VARINT_BYTES_MAX as u8).into()),
+        }
+    }
 }
 
 pub(super) struct InPlace<'a> {
@@ -158,7 +173,7 @@ pub(super) struct InPlace<'a> {
 
 impl Source for InPlace<'_> {
     #[inline]
-    fn varint(&mut self) -> Result<i64, RecordError> {
+    fn varlong(&mut self) -> Result<i64, RecordError> {
         Ok(varint::read_i64(&mut self.rest)?)
     }
 
@@ -189,7 +204,7 @@ pub(super) struct Streamed<'a> {
 }
 
 impl Source for Streamed<'_> {
-    fn varint(&mut self) -> Result<i64, RecordError> {
+    fn varlong(&mut self) -> Result<i64, RecordError> {
         varint::read_with(|| {
             let byte = *self.chunks.fill()?.first().ok_or_else(truncated)?;
             self.chunks.take(1);
@@ -235,7 +250,7 @@ pub(super) fn walk<S: Source>(
         let start = source.position();
         // The record's attributes, which are unused.
         source.skip(1)?;
-        let timestamp_delta = source.varint()?;
+        let timestamp_delta = source.varlong()?;
         summary.timestamps.include(timestamp_delta);
         let offset_delta = source.varint()?;
         if i32::try_from(offset_delta).is_err() {

@@ -204,3 +204,33 @@ fn a_batch_that_is_too_large_before_or_after_decompression_is_refused() {
         );
     }
 }
+
+/// A record with a key, a value and a header. One of its eight numbers is padded to `size` bytes.
+fn record_with_padding(padded: usize, size: usize) -> Vec<u8> {
+    let number = |place: usize, value: u8| {
+        let mut bytes = vec![0x80; if place == padded { size } else { 1 }];
+        bytes[0] |= 2 * value;
+        *bytes.last_mut().unwrap() &= 0x7f;
+        bytes
+    };
+    let text = |place| [number(place, 1), b"x".into()].concat();
+    let (attributes, timestamp, offset) = (vec![0], number(1, 0), number(2, 0));
+    let header = [number(5, 1), text(6), text(7)].concat();
+    let body = [attributes, timestamp, offset, text(3), text(4), header].concat();
+    [number(0, body.len() as u8), body].concat()
+}
+
+#[test]
+fn a_padded_number_is_accepted_only_if_javas_consumers_can_read_it() {
+    for (padded, size_max) in [5, 10, 5, 5, 5, 5, 5, 5].into_iter().enumerate() {
+        for size in 1..=11 {
+            let is_valid = size <= size_max;
+            let accepted = walk::both_walks(&record_with_padding(padded, size), 1);
+            assert_eq!(
+                accepted,
+                (is_valid, is_valid),
+                "number {padded} in {size} bytes"
+            );
+        }
+    }
+}
