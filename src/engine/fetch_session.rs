@@ -260,15 +260,15 @@ impl FetchSession {
             self.open = None;
             return Err(ErrorCode::FetchSessionIdNotFound);
         }
-        open.epoch = epoch_after(open.epoch);
-        let fetching = FetchPlan {
-            session_id: open.id,
-            wanted: open.partitions.values().cloned().collect(),
-        };
         if open.places.is_empty() {
             self.open = None;
+            return Ok(full(NO_SESSION, Vec::new()));
         }
-        Ok(fetching)
+        open.epoch = epoch_after(open.epoch);
+        Ok(FetchPlan {
+            session_id: open.id,
+            wanted: open.partitions.values().cloned().collect(),
+        })
     }
 
     /// Stores the name of the topic that was found for a partition's topic id.

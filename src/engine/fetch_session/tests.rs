@@ -200,6 +200,7 @@ fn a_session_is_closed_replaced_or_ends_when_nothing_is_left_in_it() {
         .begin(request(7, 1, &[], &[0, 1, 2]), || 8, ROOM)
         .unwrap();
     assert_eq!((none.wanted.len(), emptied.partition_count()), (0, 0));
+    assert_eq!(none.session_id, NO_SESSION, "the client must learn that");
 }
 
 #[test]
