@@ -23,6 +23,8 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
+use std::thread;
+use std::time::{Duration, Instant};
 use std::{fmt, io, mem};
 
 use self::format::Entry;
@@ -43,6 +45,11 @@ const COMMIT_BYTES_MAX: usize = 2 << 20;
 const JOURNAL_BYTES_MAX: usize = 128 << 20;
 /// The unit in which a disk loses data.
 const BLOCK_BYTES: usize = 4 << 10;
+
+/// A pause in a gentle trim is this many times as long as the sync before it. All pauses together have a limit, since
+/// the journal grows meanwhile, and a shutdown waits for the trim.
+const TRIM_PAUSE_FACTOR: u32 = 4;
+const TRIM_PAUSES_MAX: Duration = Duration::from_secs(1);
 
 /// Bytes at the end of a file. Everything before them, and the file's name, must be synced or committed already. They
 /// may be truncated later, but not overwritten.
@@ -170,6 +177,15 @@ impl Journal {
 
     /// Syncs all files that have copies, and drops these. Commits continue meanwhile. It works on a full disk.
     pub(crate) fn trim(&self) -> io::Result<()> {
+        self.trim_with_pauses(Duration::ZERO)
+    }
+
+    /// The same with a pause after each sync, which leaves the disk and the cores to the commits (ADR 0027).
+    pub(crate) fn trim_gently(&self) -> io::Result<()> {
+        self.trim_with_pauses(TRIM_PAUSES_MAX)
+    }
+
+    fn trim_with_pauses(&self, together_max: Duration) -> io::Result<()> {
         let _trimming = lock(&self.trimming);
         let mut writer = self.writer();
         let added = lock(&self.state).added;
@@ -181,8 +197,12 @@ impl Journal {
         drop(writer);
 
         let covered = Vec::from_iter(lock(&self.state).covered.values().cloned());
-        // One by one, which leaves most of the disk to the commits.
-        covered.into_iter().try_for_each(|covered| covered.sync())?;
+        let pause_max = together_max.div_f64(covered.len().max(1) as f64);
+        for covered in covered {
+            let began = Instant::now();
+            covered.sync()?;
+            thread::sleep(pause_max.min(TRIM_PAUSE_FACTOR * began.elapsed()));
+        }
         writer::remove_in_order(&*self.fs, &finished)?;
         self.writer().record_removal(finished.len());
 

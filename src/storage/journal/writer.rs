@@ -104,10 +104,12 @@ impl Writer {
 /// An older file must not outlive a newer one, which may say to forget its copies.
 pub(super) fn remove_in_order(fs: &dyn FileSystem, paths: &[PathBuf]) -> io::Result<()> {
     for path in paths {
-        if let Some(removed) = remove_if_there(fs, path)? {
+        let removed = remove_if_there(fs, path)?.unwrap_or_default();
+        // Dropping it truncates the file in steps, which is safe only once no crash can undo the removal.
+        if let Err(error) = fs.sync_dir(parent_of(path)) {
             removed.free_at_once();
+            return Err(error);
         }
-        fs.sync_dir(parent_of(path))?;
     }
     Ok(())
 }

@@ -136,7 +136,7 @@ impl Shared {
             if size == 0 {
                 empty_at = Instant::now();
             } else if size >= TRIM_BYTES || empty_at.elapsed() >= TRIM_INTERVAL {
-                self.run(Journal::trim);
+                self.run(Journal::trim_gently);
                 empty_at = Instant::now();
             }
             self.run(Journal::close_unused_files);
