@@ -187,6 +187,8 @@ impl File for RealFile {
                 Err(e) => return Err(e.into()),
             }
         }
+        // Again, for a verification that has ended meanwhile.
+        self.id.note_reload(position);
         Ok(read)
     }
 

@@ -11,8 +11,8 @@ use std::time::Instant;
 
 use klamm_model::lock;
 
-/// Enough for half a second of reads of 128 KiB, at 1 GB/s.
-const RELOADS_MAX: usize = 4096;
+/// Enough for half a second of reads of 128 KiB, at 1 GB/s. Each is noted when it begins and when it ends.
+const RELOADS_MAX: usize = 8192;
 
 /// The oldest is first.
 static RELOADS: Mutex<VecDeque<Reload>> = Mutex::new(VecDeque::new());
