@@ -15,7 +15,7 @@ use actix::prelude::*;
 use futures_util::{StreamExt, stream};
 use tokio::time::sleep;
 
-/// Like [`AsyncContext::run_later`], for a timer that stays while the actor handles many messages.
+/// Like [`AsyncContext::run_later`], for a timer that stays while the actor handles many messages. It can't be cancelled.
 pub(crate) fn run_later<A: Actor<Context = Context<A>>>(
     context: &mut Context<A>,
     delay: Duration,
@@ -25,7 +25,8 @@ pub(crate) fn run_later<A: Actor<Context = Context<A>>>(
     context.spawn(timer.map(|(), actor, context| job(actor, context)));
 }
 
-/// Polls the future only after its own wake-ups. The result must stay with one task.
+/// Polls the future only after its own wake-ups. These go to the task that has polled it first, so in any other task
+/// it would wait for ever.
 pub async fn filter_future<F: Future>(future: F) -> F::Output {
     let (filter, mut future) = (WakeFilter::new(), pin!(future));
     poll_fn(|task| filter.poll(task, |inner| future.as_mut().poll(inner))).await

@@ -11,9 +11,9 @@ use std::time::Duration;
 
 use klamm_model::Uptime;
 
-/// The time from the start of a sync to the start of the next, while appends keep coming.
+/// While appends keep coming, the next sync waits until the clock has advanced by this much.
 const INTERVAL_MS: i64 = 1;
-/// When to give up waiting for the next append.
+/// When to give up waiting for the next append. A timer may take a millisecond longer.
 pub const PAUSE_MAX: Duration = Duration::from_millis(2);
 /// How many syncs begin without a pause after a timeout.
 const UNPACED_SYNCS_MIN: u32 = 4;

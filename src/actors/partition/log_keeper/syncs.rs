@@ -180,8 +180,8 @@ impl LogKeeper {
     }
 
     fn end_pause<A: LogActor>(actor: &mut A, context: &mut Context<A>) {
-        // A sync may have begun meanwhile. actix may even run a timer that was just cancelled.
-        if actor.keeper().is_paused() {
+        // A sync may have begun meanwhile, and even another pause. actix may also run a timer that was just cancelled.
+        if actor.keeper().sync == Sync::Paused(context.handle()) {
             actor
                 .keeper()
                 .submit_sync(SyncCause::PauseTimedOut, context);
