@@ -230,7 +230,7 @@ fn receiving_cost(mut store: impl FnMut(&[u8]) -> io::Result<()>) -> io::Result<
 }
 
 /// The CPU time for sending cached bytes without looking at them: a lower limit for serving consumers. `None` without
-/// `sendfile`.
+/// `sendfile`, or if the page cache has no room.
 fn page_cache_to_socket(dir: &Path) -> io::Result<Option<CpuCost>> {
     let open = |path: &Path| File::options().read(true).write(true).open(path);
     let mut file = scratch_file_with(dir, ROUND_BYTES, open)?;
@@ -240,19 +240,25 @@ fn page_cache_to_socket(dir: &Path) -> io::Result<Option<CpuCost>> {
     file.write_all(&noise(MIB).repeat(ROUND_BYTES / MIB))?;
     let (sender, receiver) = loopback_pair()?;
     let client = receive_all_rounds(receiver);
-    let rounds = rounds(ClockId::ThreadCPUTime, ROUND_BYTES, || {
-        let mut position = 0;
-        while position < ROUND_BYTES as u64 {
-            let step = position..(position + MIB as u64).min(ROUND_BYTES as u64);
-            match platform().send_cached(&file, step, sender.as_fd())? {
-                0 => return Err(io::Error::other("the page cache has no room for the file")),
-                sent => position += sent as u64,
-            }
+    let send_round = || send_cached(&file, ROUND_BYTES as u64, &sender);
+    match rounds(ClockId::ThreadCPUTime, ROUND_BYTES, send_round) {
+        Ok(rounds) => join(client).map(|()| Some(CpuCost::of_rounds(ROUND_BYTES, &rounds))),
+        Err(error) if error.kind() == io::ErrorKind::WriteZero => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
+/// Fails with `WriteZero` if the bytes don't stay in the page cache.
+fn send_cached(file: &File, bytes: u64, socket: &TcpStream) -> io::Result<()> {
+    let mut position = 0;
+    while position < bytes {
+        let step = position..bytes.min(position + MIB as u64);
+        match platform().send_cached(file, step, socket.as_fd())? {
+            0 => return Err(io::ErrorKind::WriteZero.into()),
+            sent => position += sent as u64,
         }
-        Ok(())
-    })?;
-    join(client)?;
-    Ok(Some(CpuCost::of_rounds(ROUND_BYTES, &rounds)))
+    }
+    Ok(())
 }
 
 fn receive_all_rounds(mut receiver: TcpStream) -> thread::JoinHandle<io::Result<()>> {
@@ -285,6 +291,8 @@ fn loopback_pair() -> io::Result<(TcpStream, TcpStream)> {
     let limit = Some(Duration::from_secs(60));
     for stream in [&here, &there] {
         stream.set_nodelay(true)?;
+        // As the broker does within a machine. Where that isn't possible, the broker's sockets are paced too.
+        let _ = platform().disable_pacing(stream.as_fd());
         stream.set_read_timeout(limit)?;
         stream.set_write_timeout(limit)?;
     }
