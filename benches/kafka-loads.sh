@@ -17,6 +17,8 @@ load_seconds_max=300
 replay_mb_s=50
 # As fast as leaves the writers a core.
 catch_up_mb_s=200
+# For this long after a bulk write, a virtual disk was seen to stall any program's syncs for 100 ms now and then.
+disk_recovery_seconds=12
 java_partitions=100
 java_records_s=5000
 # In thousands of records per second.
@@ -200,6 +202,7 @@ single_records() {
 writes_beside_a_replay() {
     new_topic_name
     create_backlog "$topic" $catch_up_mb_s
+    [ -n "${is_warm_up:-}" ] || sleep $disk_recovery_seconds
     small_writes 'small writes alone' --topic single --rate 1000
     small_writes 'small writes beside a replay' --topic single --rate 1000 --replay "$topic" --replay-mb-s $catch_up_mb_s
     row 'small writes beside a replay: replayed MB/s' "$(value replay_mb_s <<<"$measured")"
