@@ -180,7 +180,8 @@ impl Journal {
         self.trim_with_pauses(Duration::ZERO)
     }
 
-    /// The same with a pause after each sync, which leaves the disk and the cores to the commits (ADR 0027).
+    /// The same with a pause after each sync, which leaves the disk and the cores to the commits (ADR 0027). It hurries
+    /// once the journal is half full.
     pub(crate) fn trim_gently(&self) -> io::Result<()> {
         self.trim_with_pauses(TRIM_PAUSES_MAX)
     }
@@ -201,7 +202,9 @@ impl Journal {
         for covered in covered {
             let began = Instant::now();
             covered.sync()?;
-            thread::sleep(pause_max.min(TRIM_PAUSE_FACTOR * began.elapsed()));
+            if self.size_bytes() < JOURNAL_BYTES_MAX / 2 {
+                thread::sleep(pause_max.min(TRIM_PAUSE_FACTOR * began.elapsed()));
+            }
         }
         writer::remove_in_order(&*self.fs, &finished)?;
         self.writer().record_removal(finished.len());
