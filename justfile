@@ -51,6 +51,7 @@ bench *ARGS:
 # Apache Kafka and this broker under the same load, as a table; KLAMM_COMPARE_SCALE=0.1 for a short run
 compare-kafka:
     benches/write-section.sh docs/reference/performance.md one-node \
+        benches/write-section.sh docs/reference/performance.md machine \
         benches/write-section.sh docs/reference/performance.md latency benches/compare-kafka.sh
     [ "${KLAMM_UPDATE_DOCS:-0}" != 1 ] || benches/chart.py
 
