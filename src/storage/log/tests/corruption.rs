@@ -50,7 +50,7 @@ fn a_hole_below_the_synced_point_keeps_the_log_from_opening_and_nothing_is_cut()
     sync(&mut log);
     log.checkpoint().run().unwrap();
     let before = fs.used_bytes();
-    let last = log.active.path.clone();
+    let last = log.active.path.to_path_buf();
     fs.open(&last)
         .unwrap()
         .set_len(log.active.size - 1)

@@ -70,7 +70,7 @@ fn records_that_have_left_the_cache_are_read_from_the_file_and_verified() {
         .unwrap();
     assert_eq!(
         corrupt_at(read_all_from(&log, Offset(0))).0,
-        log.active.path
+        *log.active.path
     );
 }
 

@@ -152,7 +152,7 @@ fn records_scanned_by_one_recovery_count_as_synced_in_the_next() {
     fill(&mut log, 40);
     drop(log);
     let log = open(&fs, config()).unwrap();
-    let place = (log.active.path.clone(), log.active.size - 3);
+    let place = (log.active.path.to_path_buf(), log.active.size - 3);
     let end = log.end_offset();
     drop(log);
     fs.flip_bit(&place.0, place.1, 0);
