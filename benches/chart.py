@@ -9,7 +9,7 @@ from pathlib import Path
 PAGE = Path(__file__).resolve().parent.parent / "docs/reference/performance.md"
 RATE, CPU = "records/s", "CPU µs per record"
 # In pixels. UNIT is the length of a bar at which Klamm equals Kafka.
-WIDTH, TOP, ROW, UNIT = 830, 64, 28, 100
+WIDTH, TOP, ROW, UNIT = 870, 64, 28, 100
 # The latency chart: its origin, a factor of ten, and the highest rate.
 LEFT, BOTTOM, DECADE, SPAN = 80, 290, 60, 660
 SYSTEMS = {"Klamm": "#1a66b3", "Kafka": "#c25a00"}
@@ -62,9 +62,9 @@ def chart(page: str) -> Iterator[str]:
     title = "Klamm relative to Apache Kafka: one node, medians"
     yield from frame(TOP + len(rates) * ROW + 30, title)
     for row, load in enumerate(rates):
-        yield text(270, TOP + row * ROW + 15, load, "end")
-    yield from panel(280, "Throughput (higher is better)", list(rates.values()))
-    yield from panel(520, "CPU per record (lower is better)", [cpu[k] for k in rates])
+        yield text(310, TOP + row * ROW + 15, load, "end")
+    yield from panel(320, "Throughput (higher is better)", list(rates.values()))
+    yield from panel(560, "CPU per record (lower is better)", [cpu[k] for k in rates])
     yield "</svg>\n"
 
 
