@@ -11,6 +11,7 @@ pub mod fetch_session;
 pub mod group;
 pub mod health;
 pub mod metadata;
+pub mod pacing;
 pub mod pattern;
 pub mod quota;
 pub mod replica;

@@ -11,7 +11,7 @@ use crate::partition::{
 };
 use crate::status::ActorStatus;
 use klamm_engine::coordinator::{Record, Transaction};
-use klamm_engine::replica::{Acks, Urgency};
+use klamm_engine::replica::Acks;
 use klamm_model::{ErrorCode, LeaderEpoch, Marker, Offset, Timestamp, Uptime};
 use klamm_record::{Batch, BatchBuilder, Codec, ProducerStamp, RecordError};
 
@@ -64,7 +64,6 @@ impl<C: HostedCore> Coordinator<C> {
         AppendItem {
             batch,
             acks: Acks::All,
-            urgency: Urgency::Awaited,
             leader_epoch: self.partition.epoch,
             expected_offset: Offset::NONE,
             needs_known_producer: false,

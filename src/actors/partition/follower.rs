@@ -25,9 +25,7 @@ use crate::peer::{Received, Session};
 use crate::replication::{AckMessage, FollowerReply, PushMessage};
 use crate::status::ActorStatus;
 use klamm_engine::metadata::change::Change;
-use klamm_engine::replica::{
-    self, CommitRule, FollowerReplica, LogEnds, LogTail, PushOutcome, Urgency,
-};
+use klamm_engine::replica::{self, CommitRule, FollowerReplica, LogEnds, LogTail, PushOutcome};
 use klamm_engine::supervision::Assignment;
 use klamm_model::{LeaderEpoch, Offset, PartitionId, Refusal, Timestamp};
 use klamm_protocol::peer::{ACKED_HIGH_WATERMARK_VERSION, Kind, encode_body};
@@ -283,7 +281,7 @@ impl PartitionFollower {
         }
         if !batches.is_empty() {
             (self.keeper.log).append_replicated(batches, Timestamp::now())?;
-            self.keeper.appended(Urgency::Awaited, context);
+            self.keeper.appended(context);
         }
         Ok(())
     }

@@ -10,7 +10,7 @@ use tokio::sync::mpsc::UnboundedSender;
 use super::leader::TransactionVerifier;
 use super::planned_read::{FirstBatch, PlannedRead};
 use super::trace::BatchTrace;
-use klamm_engine::replica::{Acks, LogTail, Urgency, Waiter};
+use klamm_engine::replica::{Acks, LogTail, Waiter};
 use klamm_engine::supervision::Assignment;
 use klamm_model::{
     BrokerId, ErrorCode, Isolation, LeaderEpoch, LogSummary, Offset, Refusal, Timestamp, Uptime,
@@ -67,8 +67,6 @@ pub struct AppendItem {
     pub batch: Batch,
     /// When to answer.
     pub acks: Acks,
-    /// Whether its sync may wait for more batches.
-    pub urgency: Urgency,
     /// The only leader epoch in which to append it; -1 for any.
     pub leader_epoch: LeaderEpoch,
     /// The only offset at which to append it; -1 for any.

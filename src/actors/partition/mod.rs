@@ -44,7 +44,6 @@ mod traffic;
 pub use directory::{Directory, LocalTopic, Partitions};
 pub(crate) use handle::HandleFactory;
 pub use handle::PartitionHandle;
-pub use klamm_engine::replica::Pipeline;
 pub use klamm_storage::log::{ActiveProducer, TimestampedOffset};
 pub use leader::{AppendMarker, DeleteRecords, Deleted, MarkerRequest, TransactionVerifier};
 pub use log_keeper::{LogKeeperSettings, LogWorkers};

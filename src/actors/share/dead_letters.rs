@@ -15,7 +15,7 @@ use super::{Shares, WRITE_TIMEOUT};
 use crate::partition::{AppendItem, AppendKey, AppendResult, AppendTicket};
 use klamm_engine::metadata::change::Change;
 use klamm_engine::metadata::{Topic, TopicConfig};
-use klamm_engine::replica::{Acks, Urgency};
+use klamm_engine::replica::Acks;
 use klamm_engine::share::{Cause, DeadLetters};
 use klamm_model::queue::{
     ADDRESSEE_HEADER, DEAD_LETTER_HEADER_PREFIX, DELAY_HEADER, DELIVER_AT_HEADER,
@@ -249,7 +249,6 @@ impl Shares {
         replica.append(vec![AppendItem {
             batch: Batch::parse(batch.0).map_err(undecodable)?,
             acks: Acks::All,
-            urgency: Urgency::Awaited,
             leader_epoch,
             expected_offset: Offset::NONE,
             needs_known_producer: false,

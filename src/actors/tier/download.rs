@@ -14,7 +14,7 @@ use crate::partition::{
     AppendItem, AppendKey, AppendResult, AppendTicket, RestoreMarker, Survey, SurveyLog,
 };
 use klamm_engine::group::restored_offset;
-use klamm_engine::replica::{Acks, Urgency};
+use klamm_engine::replica::Acks;
 use klamm_engine::share::restored_share_state;
 use klamm_engine::tier::{Manifest, Outcome};
 use klamm_model::{
@@ -128,7 +128,6 @@ impl Job<'_> {
                     expected_offset: batch.header().base_offset,
                     batch,
                     acks: Acks::All,
-                    urgency: Urgency::Awaited,
                     leader_epoch: self.epoch,
                     needs_known_producer: false,
                     verifier: None,

@@ -17,7 +17,6 @@ mod login;
 mod start;
 mod throttling;
 
-use std::cell::Cell;
 use std::fmt;
 use std::net::SocketAddr;
 use std::os::fd::OwnedFd;
@@ -34,19 +33,20 @@ use tokio::task::AbortHandle;
 
 use super::budget::Reservation;
 use super::listener::ListenerState;
-use super::reader::{Arrival, Charge, Ended, FrameLimit, Received};
+use super::reader::{Arrival, Charge, Controls, Ended, FrameLimit, Received};
 use super::request_order::{Action, RequestOrder};
 use super::requests::{InFlight, Ticket, WaitingRequest, Work};
-use super::silent::SilentGuard;
+use super::socket::SocketReader;
 use super::warnings::explain;
 use super::writer::{Outbox, Outgoing};
-use klamm_actors::partition::{AppendReplies, Pipeline};
+use klamm_actors::partition::AppendReplies;
 use klamm_actors::status::{ActorStatus, Gauges, Registration, gauge};
 use klamm_actors::wake_filter::filter_future;
 use klamm_api::produce::{Appends, PendingProduce, RequestAppends};
 use klamm_api::request_times::answered;
 use klamm_api::response_memory::ResponseHold;
 use klamm_api::{self as api, ApiContext, Session};
+use klamm_engine::pacing::{ReadPacer, Urgency};
 use klamm_protocol::{Decoded, Encoding, Refused, Request, Response, Segments, produce};
 use klamm_security::authentication::Login;
 use klamm_security::quotas::Throttle;
@@ -69,11 +69,10 @@ pub struct Connection {
     throttle: Rc<Throttle>,
     login: Login,
     requests: HashMap<u64, InFlight>,
-    pipeline: Pipeline,
+    pacer: ReadPacer,
     order: RequestOrder<WaitingRequest, Outgoing>,
-    frame_limit: Rc<Cell<FrameLimit>>,
-    /// `None` after the first bytes.
-    silent: Rc<Cell<Option<SilentGuard>>>,
+    socket: Rc<SocketReader>,
+    controls: Rc<Controls>,
     listener: Arc<ListenerState>,
     replies: Arc<dyn AppendReplies>,
     status: Arc<ActorStatus>,
@@ -204,8 +203,8 @@ impl Connection {
     fn check_negotiated(&self, request: &Request) {
         let is_negotiated =
             self.encoding == Encoding::Kafka || matches!(request, Request::ApiVersions(_));
-        if is_negotiated && self.frame_limit.get() == FrameLimit::BeforeApiVersions {
-            self.frame_limit.set(FrameLimit::Full);
+        if is_negotiated && self.controls.frame_limit.get() == FrameLimit::BeforeApiVersions {
+            self.controls.frame_limit.set(FrameLimit::Full);
         }
     }
 
@@ -216,10 +215,10 @@ impl Connection {
         appends: &mut Appends,
         actor: &mut Context<Self>,
     ) {
+        self.pacer.produce_arrived();
         let appends = RequestAppends {
             request: ticket.number,
             arrived: ticket.arrived,
-            urgency: self.pipeline.arrived(),
             replies: &self.replies,
             appends,
         };
@@ -259,6 +258,16 @@ impl Connection {
             }
             action = self.order.next();
         }
+    }
+
+    /// Tells the reader whether to let more requests gather. Not if the client also uses the connection for other requests.
+    fn pace(&mut self, appends: &Appends) {
+        let only_produces = self.requests.len() == self.pacer.unanswered();
+        let urgency = match only_produces && appends.await_commits() {
+            true => Urgency::Patient,
+            false => Urgency::Prompt,
+        };
+        self.controls.next_read.set(self.pacer.read_ended(urgency));
     }
 
     /// Sends the batches to their partitions. If some must be checked first, that happens on another thread, and the
@@ -317,7 +326,8 @@ impl Connection {
         pending: PendingProduce,
         actor: &mut Context<Self>,
     ) {
-        self.pipeline.answered();
+        self.pacer
+            .produce_finished(|| self.socket.has_unread_bytes());
         match pending.finish(&self.context, &self.session) {
             api::produce::Answer::Response(response) => {
                 self.respond(ticket, response.into(), None, actor);
@@ -408,6 +418,7 @@ impl StreamHandler<Arrival> for Connection {
                         break;
                     }
                 }
+                self.pace(&appends);
                 self.append(appends, actor);
                 if self.throttle.is_active() && self.throttle.is_timed() {
                     self.throttle.charge_time(arrived.elapsed());

@@ -2,7 +2,8 @@
 //!
 //! Memory is reserved for a large frame when its beginning has arrived, and before the rest is read. Small frames are
 //! read first, and reserved together. If the requests in flight use too much memory, those of this connection or those
-//! of all ([`Reservation`]), the reader waits and reads nothing. It also waits while the client is over a quota.
+//! of all ([`Reservation`]), the reader waits and reads nothing. It also waits while the client is over a quota, and for a
+//! moment while a producer pipelines small requests ([`ReadPacer`](klamm_engine::pacing::ReadPacer)).
 
 mod pause;
 
@@ -24,6 +25,7 @@ use super::budget::{Reservation, UNBUDGETED_BYTES};
 use super::silent::SilentGuard;
 use super::socket::SocketReader;
 use klamm_api::Session;
+use klamm_engine::pacing::NextRead;
 use klamm_model::Uptime;
 use klamm_protocol::frame::{FRAME_LENGTH_BYTES, FrameError, split_frame};
 use klamm_security::quotas::Throttle;
@@ -40,6 +42,10 @@ const TINY_READ_BYTES: usize = 1024;
 const PREALLOCATED_BYTES_MAX: usize = 2 * 1024 * 1024;
 /// The memory that a request in flight needs in addition to its frame.
 const REQUEST_OVERHEAD_BYTES: usize = 2 * 1024;
+
+/// A pipelining producer's requests gather for this time, or up to this size. The timer adds about as much again.
+const GATHERING_TIME: Duration = Duration::from_micros(500);
+const GATHERED_BYTES: u16 = 16 * 1024;
 
 /// The maximum size of a frame before the client has logged in.
 pub const UNAUTHENTICATED_FRAME_BYTES_MAX: usize = 8 * 1024;
@@ -79,6 +85,14 @@ pub enum FrameLimit {
     BeforeToken,
     BeforeApiVersions,
     Full,
+}
+
+/// What the reader and its connection's actor tell each other.
+pub struct Controls {
+    pub frame_limit: Cell<FrameLimit>,
+    /// `None` after the first bytes.
+    pub silent: Cell<Option<SilentGuard>>,
+    pub next_read: Cell<NextRead>,
 }
 
 /// The reason why a connection ends.
@@ -132,8 +146,7 @@ pub type Arrival = Result<Vec<Received>, Ended>;
 pub fn arrivals(
     socket: Rc<SocketReader>,
     limits: ConnectionLimits,
-    frame_limit: Rc<Cell<FrameLimit>>,
-    silent: Rc<Cell<Option<SilentGuard>>>,
+    controls: Rc<Controls>,
     in_flight: Arc<Semaphore>,
     reservation: Rc<Reservation>,
     session: &Session,
@@ -141,8 +154,7 @@ pub fn arrivals(
     let reader = Reader {
         socket,
         limits,
-        frame_limit,
-        silent,
+        controls,
         in_flight,
         reservation,
         throttle: session.throttle().clone(),
@@ -167,9 +179,7 @@ pub fn arrivals(
 struct Reader {
     socket: Rc<SocketReader>,
     limits: ConnectionLimits,
-    frame_limit: Rc<Cell<FrameLimit>>,
-    /// `None` after the first bytes.
-    silent: Rc<Cell<Option<SilentGuard>>>,
+    controls: Rc<Controls>,
     in_flight: Arc<Semaphore>,
     reservation: Rc<Reservation>,
     throttle: Rc<Throttle>,
@@ -187,8 +197,12 @@ struct Reader {
 
 impl Reader {
     async fn next(&mut self) -> Result<Vec<Received>, Ended> {
+        let next_read = self.controls.next_read.take();
+        let has_handled_all = self.frames.is_empty() && self.buffer.is_empty();
         if std::mem::take(&mut self.yield_first) {
             tokio::task::yield_now().await;
+        } else if next_read == NextRead::AfterPause && has_handled_all {
+            Box::pin(self.socket.gather(GATHERED_BYTES, GATHERING_TIME)).await?;
         }
         let mut frame_start = None;
         loop {
@@ -220,7 +234,7 @@ impl Reader {
                 return Ok(());
             };
             self.frames.push_back(frame);
-            if self.frame_limit.get() != FrameLimit::Full {
+            if self.controls.frame_limit.get() != FrameLimit::Full {
                 // The limit for the next frame depends on this one, which the actor decodes first.
                 return Ok(());
             }
@@ -228,12 +242,12 @@ impl Reader {
     }
 
     fn is_unauthenticated(&self) -> bool {
-        let limit = self.frame_limit.get();
+        let limit = self.controls.frame_limit.get();
         matches!(limit, FrameLimit::BeforeLogin | FrameLimit::BeforeToken)
     }
 
     fn frame_bytes_max(&self) -> usize {
-        match self.frame_limit.get() {
+        match self.controls.frame_limit.get() {
             FrameLimit::BeforeLogin => UNAUTHENTICATED_FRAME_BYTES_MAX,
             FrameLimit::BeforeToken => TOKEN_FRAME_BYTES_MAX,
             FrameLimit::BeforeApiVersions => self.limits.initial_frame_bytes_max,
@@ -347,7 +361,7 @@ impl Reader {
                 Ok(0) if self.buffer.is_empty() => return Err(Ended::ByClient),
                 Ok(0) => return Err(Ended::InFrame),
                 Ok(read) => {
-                    self.silent.take();
+                    self.controls.silent.take();
                     if self.large.is_none() {
                         self.adapt_read_size(read, capacity);
                     }

@@ -6,10 +6,12 @@ use std::io::{self, IoSlice};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::rc::Rc;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::BytesMut;
 use tokio::io::{AsyncWriteExt, Interest};
 use tokio::net::{TcpStream, UnixStream, tcp, unix};
+use tokio::time::timeout;
 
 use klamm_actors::peer::Checksummed;
 use klamm_platform::platform;
@@ -108,6 +110,20 @@ impl SocketReader {
             }
             SocketReader::Local(socket) => socket.readable().await,
         }
+    }
+
+    /// Waits until this many bytes have arrived, but no longer than `time_max`. Fewer bytes don't wake the thread.
+    /// Where that isn't possible, it returns at once.
+    pub async fn gather(&self, bytes: u16, time_max: Duration) -> io::Result<()> {
+        let Some(tcp) = self.tcp().map(|tcp| (**tcp).as_ref().as_fd()) else {
+            return Ok(());
+        };
+        if platform().set_readable_from(tcp, bytes).is_err() {
+            return Ok(());
+        }
+        // The next read reports an error of the socket.
+        let _ = timeout(time_max, self.readable()).await;
+        platform().set_readable_from(tcp, 1)
     }
 
     /// Reads into the buffer's free capacity. Fails with `WouldBlock` if there is nothing to read.

@@ -41,7 +41,6 @@ mod follower;
 mod leader;
 mod log_tail;
 mod nearest;
-mod pacing;
 mod progress;
 mod readers;
 mod throttle;
@@ -61,7 +60,6 @@ pub use leader::{
 };
 pub use log_tail::LogTail;
 pub use nearest::{ReadableReplica, ReplicaSelector, nearest, reachable_rack};
-pub use pacing::{PAUSE_MAX, Pipeline, SyncCause, SyncPacer, Urgency};
 pub use readers::{Readers, Waiter};
 pub use throttle::{Reservation, Throttle, ThrottleRates, ThrottledPush};
 pub use turns::{CATCH_UP_PUSH_BYTES_MAX, CATCH_UP_PUSHES_MAX, CatchUpTurns, pause_after};

@@ -128,6 +128,12 @@ pub trait Platform: Sync {
     /// Limits the bytes that a TCP socket has taken but not sent, where that is possible without limiting those in flight.
     fn limit_unsent(&self, socket: BorrowedFd<'_>, bytes: u32) -> io::Result<()>;
 
+    /// Makes a TCP socket count as readable only once it has this many bytes, or has ended. A lower number applies to the
+    /// bytes that it has already.
+    fn set_readable_from(&self, _socket: BorrowedFd<'_>, _bytes: u16) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
     /// How many datagrams the kernel has dropped because a UDP socket's buffer was full. `None` if it doesn't tell.
     fn dropped_datagrams(&self, socket: BorrowedFd<'_>) -> Option<u64>;
 

@@ -16,6 +16,7 @@ use std::os::unix::fs::FileExt;
 use std::os::unix::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
+use std::sync::LazyLock;
 
 use rustix::fs::{
     Advice, AtFlags, CWD, FallocateFlags, FsWord, MemfdFlags, Mode, OFlags, RenameFlags, StatFs,
@@ -34,6 +35,8 @@ use super::{DIRECT_ALIGNMENT, Platform};
 const CACHED_PIECE_BYTES_MAX: u64 = 2 << 20;
 /// Earlier kernels ignore some errors in `syncfs`.
 const SYNCFS_ERRORS_SINCE: (u32, u32) = (5, 17);
+/// Earlier kernels wake nobody when a socket's low-water mark falls below what it has received.
+const LOW_WATER_MARK_SINCE: (u32, u32) = (4, 18);
 const EXT4_AND_XFS: [FsWord; 2] = [0xef53, 0x5846_5342];
 /// A congestion control without pacing. Every Linux has it, and every user may choose it.
 const UNPACED: &str = "reno";
@@ -41,6 +44,8 @@ const UNPACED: &str = "reno";
 const TICKS_PER_SECOND: f64 = 100.0;
 /// A thread that is this much nicer than another gets a tenth of a core for which they compete.
 const BACKGROUND_NICENESS: i32 = 10;
+
+static KERNEL_VERSION: LazyLock<Option<(u32, u32)>> = LazyLock::new(kernel_version);
 
 pub struct Linux;
 
@@ -231,7 +236,7 @@ impl Platform for Linux {
 
     fn is_write_back_reliable(&self, file: &File) -> bool {
         Optional::Syncfs.is_available()
-            && kernel_version().is_some_and(|it| it >= SYNCFS_ERRORS_SINCE)
+            && *KERNEL_VERSION >= Some(SYNCFS_ERRORS_SINCE)
             && fstatfs(file).is_ok_and(|it| EXT4_AND_XFS.contains(&it.f_type))
     }
 
@@ -241,6 +246,13 @@ impl Platform for Linux {
 
     fn limit_unsent(&self, socket: BorrowedFd<'_>, bytes: u32) -> io::Result<()> {
         socket2::SockRef::from(&socket).set_tcp_notsent_lowat(bytes)
+    }
+
+    fn set_readable_from(&self, socket: BorrowedFd<'_>, bytes: u16) -> io::Result<()> {
+        match *KERNEL_VERSION >= Some(LOW_WATER_MARK_SINCE) {
+            true => Ok(raw::set_low_water_mark(socket, bytes.into())?),
+            false => Portable.set_readable_from(socket, bytes),
+        }
     }
 
     /// In the tables of sockets, the tenth column is the inode, and the thirteenth the number of drops.

@@ -10,7 +10,7 @@ use crate::latency::{MAILBOX_WAIT, REPLICATION};
 use crate::partition::messages::{Append, AppendItem, AppendReceipt, AppendResult, AppendTicket};
 use crate::partition::traffic::Appended;
 use crate::wake_filter::run_later;
-use klamm_engine::replica::{Acks, Commit, Urgency};
+use klamm_engine::replica::{Acks, Commit};
 use klamm_engine::tier::Recovery;
 use klamm_model::{ErrorCode, Refusal, Timestamp, Uptime};
 use klamm_record::Batch;
@@ -64,7 +64,6 @@ impl PartitionLeader {
     /// Writes the batches, and answers those that needn't wait for the commit.
     pub(super) fn append(&mut self, items: Vec<AppendItem>, context: &mut Context<Self>) {
         let now = Timestamp::now();
-        let urgency = items.iter().map(|item| item.urgency).max();
         let mut answers = Vec::new();
         let mut failed = 0;
         let mut batches = Few::with_capacity(items.len());
@@ -132,7 +131,7 @@ impl PartitionLeader {
         // Before the answers, after which a producer may ask for the log's end at once.
         self.release(released);
         AppendTicket::answer_all(answers);
-        self.commit_appended(urgency.unwrap_or(Urgency::Awaited), context);
+        self.commit_appended(context);
     }
 
     /// A leader that is about to be deposed as slow doesn't acknowledge records that its successor may never get.
@@ -145,15 +144,12 @@ impl PartitionLeader {
         }
     }
 
-    /// Starts to sync and to replicate what was appended. An append during a pause starts no push either, so that the
-    /// followers sync less often too.
-    pub(super) fn commit_appended(&mut self, urgency: Urgency, context: &mut Context<Self>) {
+    /// Starts to sync and to replicate what was appended.
+    pub(super) fn commit_appended(&mut self, context: &mut Context<Self>) {
         let is_slow = |follower| self.isr.image().is_slow(follower);
         self.replica.begin_race(is_slow, Uptime::now());
-        self.keeper.appended(urgency, context);
-        if !self.keeper.is_paused() {
-            self.push_all(context);
-        }
+        self.keeper.appended(context);
+        self.push_all(context);
         self.schedule_expiry(context);
     }
 

@@ -269,10 +269,6 @@ impl LogActor for PartitionLeader {
         self.replica.replicated_to()
     }
 
-    fn pause_is_over(&mut self, context: &mut Context<Self>) {
-        self.push_all(context);
-    }
-
     fn log_start_moved(&mut self) {
         self.update_high_watermark();
     }

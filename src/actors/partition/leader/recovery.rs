@@ -6,7 +6,6 @@ use actix::prelude::*;
 use super::PartitionLeader;
 use crate::partition::log_epochs::LogEpochs;
 use crate::partition::log_keeper::run_blocking;
-use klamm_engine::replica::Urgency;
 use klamm_engine::tier::Recovery;
 use klamm_model::{
     ErrorCode, LeaderEpoch, Marker, Offset, Refusal, Timestamp, TransactionVersion, Uptime,
@@ -92,7 +91,7 @@ impl Handler<RestoreMarker> for PartitionLeader {
         let appended = self.append_marker(&ask.marker, TransactionVersion::V1, context)?;
         let released = self.replica.appended(appended.next_offset, Uptime::now());
         self.release(released);
-        self.commit_appended(Urgency::Awaited, context);
+        self.commit_appended(context);
         Ok(())
     }
 }

@@ -3,7 +3,6 @@
 mod barrier;
 mod closing;
 mod direct;
-mod pacing;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -29,7 +28,7 @@ use klamm_engine::metadata::change::{Change, Decided};
 use klamm_engine::metadata::{
     BrokerDefaults, BrokerState, MetadataCommand, MetadataImage, Partition, TopicConfig,
 };
-use klamm_engine::replica::{Acks, CommitRule, Urgency};
+use klamm_engine::replica::{Acks, CommitRule};
 use klamm_model::{
     Incarnation, Isolation, LeaderEpoch, Now, Offset, PartitionId, SettledClock, Timestamp,
     TopicId, Uptime,
@@ -314,7 +313,6 @@ fn item(batch: Batch, results: &UnboundedSender<AppendResult>) -> AppendItem {
     AppendItem {
         batch,
         acks: Acks::All,
-        urgency: Urgency::Awaited,
         leader_epoch: LeaderEpoch::NONE,
         expected_offset: Offset::NONE,
         needs_known_producer: false,

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::PartitionLeader;
 use crate::partition::messages::{AppendItem, AppendTicket};
 use crate::partition::traffic::Appended;
-use klamm_engine::replica::{Acks, FencingToken, Urgency};
+use klamm_engine::replica::{Acks, FencingToken};
 use klamm_model::{
     LeaderEpoch, Marker, Offset, PartitionId, ProducerIdentity, Refusal, Timestamp,
     TransactionVersion, Uptime,
@@ -185,6 +185,6 @@ impl Handler<AppendMarker> for PartitionLeader {
         // A coordinator replays results in the order in which they come, so earlier batches are answered first.
         self.release(released);
         AppendTicket::answer_all(self.settle(Acks::All, deadline, ticket, appended));
-        self.commit_appended(Urgency::Awaited, context);
+        self.commit_appended(context);
     }
 }

@@ -13,7 +13,7 @@ use actix::prelude::*;
 use super::tiering::Tiering;
 use crate::log_limiter::LogLimiter;
 use crate::status::ActorStatus;
-use klamm_engine::replica::{CommitRule, FlushLimits, SyncPacer, Urgency};
+use klamm_engine::replica::{CommitRule, FlushLimits};
 use klamm_model::{ErrorCode, LeaderEpoch, LogSummary, Offset, Refusal, SettledClock, Timestamp};
 use klamm_storage::cleaner::Cleaner;
 use klamm_storage::log::{Log, LogError};
@@ -56,7 +56,6 @@ pub struct LogKeeper {
     retention_clock: SettledClock,
     workers: LogWorkers,
     sync: Sync,
-    pacer: SyncPacer,
     /// The actor, from its first sync on. A new address for each sync would take two allocations.
     synced_to: Option<Arc<Recipient<Synced>>>,
     sync_retry: SyncRetry,
@@ -76,9 +75,6 @@ pub trait LogActor: Actor<Context = Context<Self>> + Handler<Synced> + Handler<C
 
     /// The offset below which all replicas are known to have everything.
     fn replicated_to(&self) -> Offset;
-
-    /// The time for a pause before a sync is over. If an append, a sync or an update ends the pause, this isn't called.
-    fn pause_is_over(&mut self, _: &mut Context<Self>) {}
 
     /// Retention has moved the log's start.
     fn log_start_moved(&mut self);
@@ -124,7 +120,6 @@ impl LogKeeper {
             retention_clock,
             workers,
             sync: Sync::Idle,
-            pacer: SyncPacer::default(),
             synced_to: None,
             sync_retry: SyncRetry::Off,
             flush: FlushLimits::NONE,
@@ -171,8 +166,7 @@ impl LogKeeper {
     }
 
     /// To be called after each append.
-    pub fn appended<A: LogActor>(&mut self, urgency: Urgency, context: &mut Context<A>) {
-        self.pacer.appended(urgency);
+    pub fn appended<A: LogActor>(&mut self, context: &mut Context<A>) {
         self.sync_if_due(context);
         self.schedule_checkpoint(context);
     }

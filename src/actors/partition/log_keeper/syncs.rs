@@ -2,7 +2,7 @@
 //!
 //! An append only writes to memory: the page cache, or the tail cache. One sync runs at a time, and covers everything that
 //! was appended before it began. If more was appended meanwhile, the next sync follows. So the slower the disk, the more
-//! appends share a sync. On a fast disk, [`SyncPacer`](klamm_engine::replica::SyncPacer) adds pauses for the same reason.
+//! appends share a sync.
 //! With [`CommitRule::Written`] only checkpoints and [`FlushLimits`] cause a sync.
 //!
 //! A sync that can't begin, because the disk is full or no file descriptor is free, is tried again with the next append or
@@ -15,8 +15,8 @@ use std::time::Duration;
 use actix::prelude::*;
 
 use super::{Checkpoint, LogActor, LogKeeper};
-use klamm_engine::replica::{CommitRule, FlushLimits, PAUSE_MAX, SyncCause};
-use klamm_model::{ErrorCode, Offset, Refusal, Uptime};
+use klamm_engine::replica::{CommitRule, FlushLimits};
+use klamm_model::{ErrorCode, Offset, Refusal};
 use klamm_storage::log::SyncPoint;
 
 /// How soon a sync that couldn't begin is tried again when nothing is appended.
@@ -25,8 +25,6 @@ const SYNC_RETRY_DELAY: Duration = Duration::from_secs(1);
 #[derive(PartialEq)]
 pub(super) enum Sync {
     Idle,
-    /// The next sync waits for more appends, or for this timer.
-    Paused(SpawnHandle),
     InFlight,
 }
 
@@ -141,9 +139,10 @@ impl LogKeeper {
     /// Starts a sync if requests may wait for one, or schedules it by `flush.ms`. If one is running, the next follows it.
     pub fn sync_if_due<A: LogActor>(&mut self, context: &mut Context<A>) {
         let (synced, end) = (self.log.synced_offset(), self.log.end_offset());
-        if self.settings.commit_rule == CommitRule::Synced {
-            self.start_paced_sync(context);
-        } else if self.flush.is_sync_due(synced, end) || self.flush_timer == FlushTimer::Expired {
+        if self.settings.commit_rule == CommitRule::Synced
+            || self.flush.is_sync_due(synced, end)
+            || self.flush_timer == FlushTimer::Expired
+        {
             self.start_sync(context);
         }
         let delay = Duration::from_millis(self.flush.ms.unsigned_abs());
@@ -159,45 +158,11 @@ impl LogKeeper {
         }
     }
 
-    /// Whether the next sync waits for more appends.
-    pub fn is_paused(&self) -> bool {
-        matches!(self.sync, Sync::Paused(_))
-    }
-
-    fn start_paced_sync<A: LogActor>(&mut self, context: &mut Context<A>) {
+    /// Starts a sync, unless one is running or everything is on disk.
+    pub fn start_sync<A: LogActor>(&mut self, context: &mut Context<A>) {
         if self.sync == Sync::InFlight {
             return;
         }
-        match (&self.sync, self.pacer.pauses(Uptime::now)) {
-            (Sync::Paused(_), true) => {}
-            (Sync::Paused(timer), false) => {
-                context.cancel_future(*timer);
-                self.submit_sync(SyncCause::PauseEnded, context);
-            }
-            (_, true) => self.sync = Sync::Paused(context.run_later(PAUSE_MAX, Self::end_pause)),
-            (_, false) => self.submit_sync(SyncCause::Unpaced, context),
-        }
-    }
-
-    fn end_pause<A: LogActor>(actor: &mut A, context: &mut Context<A>) {
-        // A sync may have begun meanwhile, and even another pause. actix may also run a timer that was just cancelled.
-        if actor.keeper().sync == Sync::Paused(context.handle()) {
-            actor
-                .keeper()
-                .submit_sync(SyncCause::PauseTimedOut, context);
-        }
-        actor.pause_is_over(context);
-    }
-
-    /// Starts a sync at once, unless one is running or everything is on disk. The timer of a pause still tells the actor.
-    pub fn start_sync<A: LogActor>(&mut self, context: &mut Context<A>) {
-        if self.sync != Sync::InFlight {
-            self.submit_sync(SyncCause::Unpaced, context);
-        }
-    }
-
-    fn submit_sync<A: LogActor>(&mut self, cause: SyncCause, context: &mut Context<A>) {
-        self.sync = Sync::Idle;
         if self.flush_timer == FlushTimer::Expired {
             self.flush_timer = FlushTimer::Off;
         }
@@ -205,7 +170,6 @@ impl LogKeeper {
             return;
         };
         self.sync = Sync::InFlight;
-        self.pacer.sync_began(cause, Uptime::now());
         let status = self.status.clone();
         let address = || Arc::new(context.address().recipient());
         let actor = self.synced_to.get_or_insert_with(address).clone();

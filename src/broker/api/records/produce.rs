@@ -24,7 +24,7 @@ use klamm_actors::partition::{
     PartitionHandle,
 };
 use klamm_engine::metadata::internal_topics::is_coordinator_topic;
-use klamm_engine::replica::{Acks, Urgency};
+use klamm_engine::replica::Acks;
 use klamm_model::{ErrorCode, Offset, Refusal, Timestamp, TopicId, TopicName, Uptime, cut_message};
 use klamm_protocol::describe_traces::Trace;
 use klamm_protocol::produce::{
@@ -91,8 +91,6 @@ pub struct RequestAppends<'a> {
     pub request: u64,
     /// When the request was read.
     pub arrived: Instant,
-    /// Whether its syncs may wait for more requests.
-    pub urgency: Urgency,
     /// Receives the results, each with the numbers of the request and of the batch in it.
     pub replies: &'a Arc<dyn AppendReplies>,
     /// Collects the batches of all requests of a read.
@@ -109,7 +107,6 @@ pub fn begin(
     let RequestAppends {
         request: id,
         arrived,
-        urgency,
         replies,
         appends,
     } = to;
@@ -159,7 +156,6 @@ pub fn begin(
                         needs_known_producer,
                         verifier: verifier.clone(),
                         acks: prepared.acks,
-                        urgency,
                         deadline,
                         ticket: AppendTicket::new(replies.clone(), key)
                             .traced(pending.trace.as_mut().map(|it| it.add_batch(key.batch))),

@@ -1,26 +1,22 @@
 //! Closes a connection on which the client hasn't sent anything, to make room for a new one.
 
-use std::rc::Rc;
-
 use actix::fut::wrap_future;
 use actix::prelude::*;
 use tokio::sync::oneshot;
 
 use super::Connection;
 use crate::silent::CloseRequest;
-use crate::socket::SocketReader;
 
 /// Closes a silent connection when the listener asks for it.
 pub(super) fn close_on_request(
     close_request: oneshot::Receiver<CloseRequest>,
-    reader: Rc<SocketReader>,
 ) -> impl ActorFuture<Connection, Output = ()> {
     let close_request = wrap_future::<_, Connection>(close_request);
-    close_request.map(move |request, connection: &mut Connection, actor| {
+    close_request.map(|request, connection: &mut Connection, actor| {
         let Ok(request) = request else {
             return;
         };
-        if connection.silent.take().is_none() || reader.has_unread_bytes() {
+        if connection.controls.silent.take().is_none() || connection.socket.has_unread_bytes() {
             // Data has just arrived. An error means that the new connection has ended.
             let _ = request.send(());
         } else {

@@ -119,8 +119,8 @@ impl Connection {
         match progress {
             Progress::Unchanged => {}
             Progress::AwaitsToken => {
-                if self.frame_limit.get() == FrameLimit::BeforeLogin {
-                    self.frame_limit.set(FrameLimit::BeforeToken);
+                if self.controls.frame_limit.get() == FrameLimit::BeforeLogin {
+                    self.controls.frame_limit.set(FrameLimit::BeforeToken);
                 }
             }
             Progress::LoggedIn(admission) => self.logged_in(*admission, actor),
@@ -150,7 +150,7 @@ impl Connection {
         self.audit_login(admission.mechanism.name(), Ok(identity.principal.clone()));
         let roles = self.session.caller().roles.clone();
         self.session.set_principal(identity);
-        self.frame_limit.set(FrameLimit::Full);
+        self.controls.frame_limit.set(FrameLimit::Full);
         // A request that waits would keep the roles of the previous token.
         if roles != self.session.caller().roles && !self.requests.is_empty() {
             let address = self.address;

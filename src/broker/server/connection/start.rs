@@ -15,7 +15,7 @@ use super::{Connection, ConnectionGauges, Reading};
 use crate::ConnectionLimits;
 use crate::budget::Reservation;
 use crate::listener::{Accepted, ConnectionPermit, ListenerState, TURNED_AWAY};
-use crate::reader::{FrameLimit, arrivals};
+use crate::reader::{Controls, FrameLimit, arrivals};
 use crate::request_order::RequestOrder;
 use crate::socket::{Socket, SocketReader, SocketWriter};
 use crate::writer::{Outbox, write_and_close};
@@ -41,12 +41,15 @@ impl Connection {
         }
         let in_flight = Arc::new(Semaphore::new(limits.in_flight_bytes_max));
         let reservation = Rc::new(Reservation::new(listener.budget.clone()));
-        let frame_limit = Rc::new(Cell::new(match login.is_unauthenticated() {
-            true => FrameLimit::BeforeLogin,
-            false => FrameLimit::BeforeApiVersions,
-        }));
         let (silent, close_request) = accepted.silent;
-        let silent = Rc::new(Cell::new(Some(silent)));
+        let controls = Rc::new(Controls {
+            frame_limit: Cell::new(match login.is_unauthenticated() {
+                true => FrameLimit::BeforeLogin,
+                false => FrameLimit::BeforeApiVersions,
+            }),
+            silent: Cell::new(Some(silent)),
+            next_read: Cell::default(),
+        });
         let gauges = Arc::new(ConnectionGauges::default());
         let status = ActorStatus::new(Kind::Connection, address.to_string(), gauges.clone());
         let halves = accepted
@@ -64,15 +67,14 @@ impl Connection {
         let arrivals = arrivals(
             reader.clone(),
             limits,
-            frame_limit.clone(),
-            silent.clone(),
+            controls.clone(),
             in_flight.clone(),
             reservation.clone(),
             &session,
         );
         Connection::create(|actor| {
             actor.add_stream(filter_stream(arrivals));
-            actor.spawn(close_on_request(close_request, reader));
+            actor.spawn(close_on_request(close_request));
             status.started();
             #[cfg(feature = "chaos")]
             status.faults.connect(actor.address().recipient());
@@ -89,9 +91,9 @@ impl Connection {
                 session,
                 login,
                 requests: Default::default(),
-                pipeline: Default::default(),
-                frame_limit,
-                silent,
+                pacer: Default::default(),
+                socket: reader,
+                controls,
                 listener,
                 replies: Arc::new(Replies {
                     connection: actor.address(),

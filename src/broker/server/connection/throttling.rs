@@ -16,7 +16,7 @@ impl Connection {
     pub(super) fn charge_request(&self, request: &Request, frame_bytes: usize) {
         // Before a login it isn't known whose quotas apply.
         let may_precede_login = match request {
-            Request::ApiVersions(_) => self.frame_limit.get() != FrameLimit::Full,
+            Request::ApiVersions(_) => self.controls.frame_limit.get() != FrameLimit::Full,
             Request::SaslHandshake(_) | Request::SaslAuthenticate(_) => true,
             _ => false,
         };

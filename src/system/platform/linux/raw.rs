@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io;
 use std::mem::MaybeUninit;
 use std::ops::Range;
-use std::os::fd::AsRawFd;
+use std::os::fd::{AsRawFd, BorrowedFd};
 use std::os::unix::process::CommandExt;
 use std::process::Command;
 
@@ -74,6 +74,15 @@ pub fn can_lease(file: &File) -> bool {
     succeeds(F_SETSIG, libc::SIGURG)
         && succeeds(libc::F_SETLEASE, libc::F_WRLCK)
         && succeeds(libc::F_SETLEASE, libc::F_UNLCK)
+}
+
+/// Sets `SO_RCVLOWAT`.
+pub fn set_low_water_mark(socket: BorrowedFd<'_>, bytes: libc::c_int) -> Result<(), Errno> {
+    let (level, name) = (libc::SOL_SOCKET, libc::SO_RCVLOWAT);
+    let (value, size) = ((&raw const bytes).cast(), size_of_val(&bytes) as _);
+    // SAFETY: the option is an int, which the kernel only reads.
+    let result = unsafe { libc::setsockopt(socket.as_raw_fd(), level, name, value, size) };
+    (result == 0).then_some(()).ok_or_else(last_error)
 }
 
 pub fn advise_huge_pages(memory: &mut [MaybeUninit<u8>]) {

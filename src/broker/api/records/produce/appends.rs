@@ -12,7 +12,7 @@ use crate::Replicas;
 use klamm_actors::partition::{
     AppendItem, AppendRefusal, AppendTicket, PartitionHandle, TransactionVerifier,
 };
-use klamm_engine::replica::{Acks, Urgency};
+use klamm_engine::replica::Acks;
 use klamm_model::{LeaderEpoch, Offset, PartitionId, Refusal, Uptime};
 use klamm_record::Checked;
 
@@ -39,7 +39,6 @@ pub(super) struct Item {
     pub needs_known_producer: bool,
     pub verifier: Option<Arc<dyn TransactionVerifier>>,
     pub acks: Acks,
-    pub urgency: Urgency,
     pub deadline: Uptime,
     pub ticket: AppendTicket,
 }
@@ -65,6 +64,12 @@ impl Appends {
             self.unready.push_back((partition.id(), items.len()));
         }
         items.push(item);
+    }
+
+    /// Whether there are batches, and all have acks=all.
+    pub fn await_commits(&self) -> bool {
+        let mut items = self.partitions.values().flat_map(|(_, items)| items);
+        !self.partitions.is_empty() && items.all(|item| item.acks == Acks::All)
     }
 
     /// Whether all batches can be sent without further checks.
@@ -166,7 +171,6 @@ impl Item {
             Stage::Accepted(batch) => Some(AppendItem {
                 batch,
                 acks: self.acks,
-                urgency: self.urgency,
                 leader_epoch: LeaderEpoch::NONE,
                 expected_offset: self.expected_offset,
                 needs_known_producer: self.needs_known_producer,
