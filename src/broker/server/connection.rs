@@ -240,8 +240,7 @@ impl Connection {
     ) {
         while let Some(now) = action {
             match now {
-                // Fails if the client has disconnected. The reader notices it too, and ends the actor.
-                Action::Send(outgoing) => drop(self.outbox.send(outgoing)),
+                Action::Send(outgoing) => self.outbox.send(outgoing),
                 Action::Start(WaitingRequest {
                     mut ticket,
                     request,

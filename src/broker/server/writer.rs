@@ -9,6 +9,7 @@
 //! to lose, and the socket is closed at once.
 
 mod backlog;
+mod outbox;
 
 use std::io::{self, IoSlice};
 use std::net::SocketAddr;
@@ -19,7 +20,7 @@ use std::time::Duration;
 use bytes::BytesMut;
 use smallvec::SmallVec;
 use thiserror::Error;
-use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
+use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -30,6 +31,7 @@ use klamm_api::response_memory::ResponseHold;
 use klamm_protocol::Segments;
 
 use backlog::Backlog;
+pub use outbox::{Outbox, SharedSocket};
 
 /// The most buffers in one system call.
 const SLICES_MAX: usize = 256;
@@ -51,13 +53,10 @@ pub struct Outgoing {
     pub hold: ResponseHold,
 }
 
-/// The queue of responses. The shares of requests and responses limit it, so the channel doesn't have to.
-pub type Outbox = UnboundedSender<Outgoing>;
-
 /// Writes until the outbox is closed and empty, or until the client has disconnected. Then it closes the socket, and
 /// drops the connection's permit.
 pub async fn write_and_close(
-    mut socket: SocketWriter,
+    shared: Rc<SharedSocket>,
     reader: Rc<SocketReader>,
     outbox: UnboundedReceiver<Outgoing>,
     in_flight: Arc<Semaphore>,
@@ -66,7 +65,7 @@ pub async fn write_and_close(
     _permit: ConnectionPermit,
 ) {
     let writer = Writer {
-        socket: &mut socket,
+        socket: &shared.socket,
         outbox,
         backlog: Backlog::new(&listener.budget.responses),
         buffers: Buffers::Undecided,
@@ -77,11 +76,13 @@ pub async fn write_and_close(
     // Ends all waiting for this connection.
     in_flight.close();
     match written {
-        Ok(Written::Something) => {}
-        Ok(Written::Nothing) => return,
+        Ok(()) => {}
         Err(Failure::Socket(error)) => return log::debug!("can't write a response: {error}"),
         Err(failure) => return listener.warnings.closed(peer, failure),
     }
+    let Some(mut socket) = SharedSocket::into_used(shared) else {
+        return;
+    };
     let closing = async {
         socket.shutdown().await?;
         drain(&reader).await
@@ -91,11 +92,6 @@ pub async fn write_and_close(
         Ok(Err(error)) => log::debug!("a client has disconnected: {error}"),
         Err(_) => log::debug!("a client keeps its end of a closed connection open"),
     }
-}
-
-enum Written {
-    Something,
-    Nothing,
 }
 
 #[derive(Debug, Error)]
@@ -118,7 +114,7 @@ enum Buffers<'a> {
 }
 
 struct Writer<'a> {
-    socket: &'a mut SocketWriter,
+    socket: &'a SocketWriter,
     outbox: UnboundedReceiver<Outgoing>,
     backlog: Backlog<'a>,
     buffers: Buffers<'a>,
@@ -127,14 +123,12 @@ struct Writer<'a> {
 }
 
 impl Writer<'_> {
-    async fn run(mut self) -> Result<Written, Failure> {
-        let mut written = Written::Nothing;
+    async fn run(mut self) -> Result<(), Failure> {
         while let Some(first) = self.outbox.recv().await {
             self.take_responses(first);
             self.write_backlog().await?;
-            written = Written::Something;
         }
-        Ok(written)
+        Ok(())
     }
 
     /// Moves this response and all that are ready to the backlog.

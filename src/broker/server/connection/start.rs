@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use actix::prelude::*;
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::Semaphore;
 
 use super::answers::Replies;
 use super::close_silent::close_on_request;
@@ -18,7 +18,7 @@ use crate::listener::{Accepted, ConnectionPermit, ListenerState, TURNED_AWAY};
 use crate::reader::{Controls, FrameLimit, arrivals};
 use crate::request_order::RequestOrder;
 use crate::socket::{Socket, SocketReader, SocketWriter};
-use crate::writer::{Outbox, write_and_close};
+use crate::writer::{Outbox, SharedSocket, write_and_close};
 use klamm_actors::status::{ActorStatus, Kind};
 use klamm_actors::wake_filter::filter_stream;
 use klamm_api::{ApiContext, Session};
@@ -145,7 +145,8 @@ fn start_writer(
     peer: SocketAddr,
     permit: ConnectionPermit,
 ) -> (Rc<SocketReader>, Outbox) {
-    let (outbox, to_write) = mpsc::unbounded_channel();
+    let writer = SharedSocket::new(writer);
+    let (outbox, to_write) = Outbox::new(&writer, in_flight.clone());
     let reader = Rc::new(reader);
     actix_rt::spawn(write_and_close(
         writer,
