@@ -12,7 +12,7 @@ use klamm_model::lock;
 use klamm_protocol::describe_traces::{Response, Span, Trace};
 
 /// A thread waits this long for each batch of a sampled request before it samples another.
-const SAMPLE_INTERVAL: Duration = Duration::from_millis(5);
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(20);
 const SAMPLE_INTERVAL_MAX: Duration = Duration::from_secs(1);
 const TRACES_MAX: usize = 20;
 /// The slowest requests are those of this period and the previous one.

@@ -128,7 +128,7 @@ impl From<inspect_actors::ActorKind> for ActorKind {
     }
 }
 
-/// Each thread of a node samples up to 200 requests a second.
+/// Each thread of a node samples up to 50 requests a second.
 #[derive(Serialize, JsonSchema)]
 pub struct Traces {
     /// Of the last five to ten minutes.
