@@ -206,7 +206,8 @@ impl Journal {
                 thread::sleep(pause_max.min(TRIM_PAUSE_FACTOR * began.elapsed()));
             }
         }
-        writer::remove_in_order(&*self.fs, &finished)?;
+        // Dropping a file frees it in steps, between which commits go on.
+        writer::remove_in_order(&*self.fs, &finished, drop)?;
         self.writer().record_removal(finished.len());
 
         let mut state = lock(&self.state);

@@ -14,7 +14,7 @@ use super::incomplete::{flag_of_segment, flags_by_journal, flags_of_awake_logs, 
 use super::restore::{Copies, is_read_error, restore};
 use super::writer::remove_in_order;
 use crate::data_dir::{DataDirError, Layout, Registration, storage};
-use crate::fs::{FileSystem, is_failed_sync, parent_of};
+use crate::fs::{FileSystem, RemovedFile, is_failed_sync, parent_of};
 use crate::log::read_readable;
 use klamm_model::{Collect, plural};
 
@@ -151,7 +151,7 @@ pub(super) fn replay(fs: &dyn FileSystem, data_dir: &Path) -> Result<(), DataDir
         plural(restored, "byte")
     );
     let emptied = match is_complete {
-        true => remove_in_order(fs, &paths),
+        true => remove_in_order(fs, &paths, RemovedFile::free_at_once),
         false => {
             for (flag, retries) in &flags {
                 let journal = if *retries { &ids[..] } else { &[] };

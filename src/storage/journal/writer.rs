@@ -10,7 +10,7 @@ use super::JOURNAL_DIR;
 use super::format::FileId;
 use crate::data_dir::Layout;
 use crate::fs::reserve::check_room;
-use crate::fs::{File, FileSystem, parent_of, remove_if_there};
+use crate::fs::{File, FileSystem, RemovedFile, parent_of, remove_if_there};
 
 /// A small commit extends the file with zeros to a multiple of this, which makes the next syncs cheaper (ADR 0015).
 const ZEROS_BYTES: usize = 64 << 10;
@@ -101,15 +101,20 @@ impl Writer {
     }
 }
 
-/// An older file must not outlive a newer one, which may say to forget its copies.
-pub(super) fn remove_in_order(fs: &dyn FileSystem, paths: &[PathBuf]) -> io::Result<()> {
+/// An older file must not outlive a newer one, which may say to forget its copies. `free` gets each file once no crash can undo
+/// its removal.
+pub(super) fn remove_in_order(
+    fs: &dyn FileSystem,
+    paths: &[PathBuf],
+    free: fn(RemovedFile),
+) -> io::Result<()> {
     for path in paths {
         let removed = remove_if_there(fs, path)?.unwrap_or_default();
-        // Dropping it truncates the file in steps, which is safe only once no crash can undo the removal.
         if let Err(error) = fs.sync_dir(parent_of(path)) {
             removed.free_at_once();
             return Err(error);
         }
+        free(removed);
     }
     Ok(())
 }
