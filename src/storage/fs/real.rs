@@ -246,8 +246,8 @@ impl File for RealFile {
     }
 
     fn is_displaced(&self, path: &Path) -> bool {
-        match fs::metadata(path) {
-            Ok(named) => FileId::of(&named) != self.id,
+        match FileId::at(path) {
+            Ok(named) => named != self.id,
             Err(error) => error.kind() == io::ErrorKind::NotFound,
         }
     }

@@ -5,11 +5,14 @@
 
 use std::collections::VecDeque;
 use std::fs::Metadata;
+use std::io;
 use std::os::unix::fs::MetadataExt;
+use std::path::Path;
 use std::sync::Mutex;
 use std::time::Instant;
 
 use klamm_model::lock;
+use klamm_platform::platform;
 
 /// Enough for half a second of reads of 128 KiB, at 1 GB/s. Each is noted when it begins and when it ends.
 const RELOADS_MAX: usize = 8192;
@@ -36,6 +39,11 @@ impl FileId {
             device: file.dev(),
             inode: file.ino(),
         }
+    }
+
+    pub fn at(path: &Path) -> io::Result<FileId> {
+        let (device, inode) = platform().identity_of(path)?;
+        Ok(FileId { device, inode })
     }
 
     /// A read may bring pages from this position on into the page cache.

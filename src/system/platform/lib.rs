@@ -19,6 +19,7 @@ use std::io;
 use std::mem::MaybeUninit;
 use std::ops::Range;
 use std::os::fd::BorrowedFd;
+use std::os::unix::fs::MetadataExt;
 use std::os::unix::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
@@ -90,6 +91,11 @@ pub trait Platform: Sync {
     /// zero the rest of what the socket sends. It may pad the file with zeros, and nobody may write to it meanwhile.
     fn detach_cached_page(&self, _path: &Path, _position: u64) -> io::Result<()> {
         Ok(())
+    }
+
+    /// The numbers of a file's device and inode.
+    fn identity_of(&self, path: &Path) -> io::Result<(u64, u64)> {
+        path.metadata().map(|file| (file.dev(), file.ino()))
     }
 
     /// Whether this is known to be the only open descriptor of a file, in any process.

@@ -20,7 +20,7 @@ use std::sync::LazyLock;
 
 use rustix::fs::{
     Advice, AtFlags, CWD, FallocateFlags, FsWord, MemfdFlags, Mode, OFlags, RenameFlags, StatFs,
-    StatxFlags, fadvise, fallocate, fcntl_getfl, fcntl_setfl, fstatfs, memfd_create, open,
+    StatxFlags, fadvise, fallocate, fcntl_getfl, fcntl_setfl, fstatfs, makedev, memfd_create, open,
     renameat_with, sendfile, statfs, statx, syncfs,
 };
 use rustix::io::{Errno, ReadWriteFlags, pread, preadv2, retry_on_intr};
@@ -170,6 +170,17 @@ impl Platform for Linux {
         }
         fcntl_setfl(&file, OFlags::DIRECT)?;
         file.write_all_at(block, start)
+    }
+
+    /// It doesn't ask for the file's times. Since Linux 6.13 that makes the next write store exact times in the inode.
+    fn identity_of(&self, path: &Path) -> io::Result<(u64, u64)> {
+        match statx(CWD, path, AtFlags::empty(), StatxFlags::INO) {
+            Ok(file) => Ok((
+                makedev(file.stx_dev_major, file.stx_dev_minor),
+                file.stx_ino,
+            )),
+            Err(_) => Portable.identity_of(path),
+        }
     }
 
     fn is_only_user(&self, file: &File) -> bool {
