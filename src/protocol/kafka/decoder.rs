@@ -34,6 +34,8 @@ impl DecodeError {
     }
 
     /// Puts a field's name before the path.
+    #[cold]
+    #[inline(never)]
     pub fn inside(self, field: &str) -> DecodeError {
         let dot = match self.path.chars().next() {
             None | Some('[') => "",
@@ -46,6 +48,8 @@ impl DecodeError {
     }
 
     /// Puts an array index before the path.
+    #[cold]
+    #[inline(never)]
     pub fn at(self, index: usize) -> DecodeError {
         self.inside(&format!("[{index}]"))
     }
@@ -155,12 +159,18 @@ impl<'f> Decoder<'f> {
     }
 
     /// Reads an unsigned varint of at most 32 bits.
+    #[inline]
     pub fn unsigned_varint(&mut self) -> Result<u32, DecodeError> {
+        let [short @ ..0x80, ..] = *self.rest() else {
+            return self.long_varint();
+        };
+        self.at += 1;
+        Ok(short.into())
+    }
+
+    #[inline(never)]
+    fn long_varint(&mut self) -> Result<u32, DecodeError> {
         let mut rest = self.rest();
-        if let [short @ ..0x80, ..] = *rest {
-            self.at += 1;
-            return Ok(short.into());
-        }
         let value = varint::read_u32(&mut rest).map_err(DecodeError::new)?;
         self.at = self.end - rest.len();
         Ok(value)
@@ -193,16 +203,21 @@ impl<'f> Decoder<'f> {
 
     /// Checks a length against the remaining bytes: each element takes at least one.
     fn length(&self, length: i64) -> Result<Option<usize>, DecodeError> {
+        match usize::try_from(length) {
+            Ok(length) if length <= self.left() => Ok(Some(length)),
+            _ if length == -1 => Ok(None),
+            _ => Err(self.invalid_length(length)),
+        }
+    }
+
+    #[cold]
+    fn invalid_length(&self, length: i64) -> DecodeError {
         match length {
-            -1 => Ok(None),
-            ..-1 => Err(DecodeError::new(format_args!("the length is {length}"))),
-            _ => match usize::try_from(length).ok().filter(|l| *l <= self.left()) {
-                Some(length) => Ok(Some(length)),
-                None => Err(DecodeError::new(format_args!(
-                    "the length is {length}, but the message has only {} left",
-                    plural(self.left(), "byte")
-                ))),
-            },
+            ..0 => DecodeError::new(format_args!("the length is {length}")),
+            _ => DecodeError::new(format_args!(
+                "the length is {length}, but the message has only {} left",
+                plural(self.left(), "byte")
+            )),
         }
     }
 

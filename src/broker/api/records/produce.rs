@@ -16,6 +16,8 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Instant;
 
+use smallvec::SmallVec;
+
 use super::current_leaders::CurrentLeaders;
 use crate::activity::RequestTrace;
 use crate::{ApiContext, Session, wait_time};
@@ -60,7 +62,7 @@ pub struct PendingProduce {
     /// Whether the request's version is below [`ABORTABLE_VERSION`].
     predates_abortable: bool,
     response: Response,
-    batches: Vec<PendingBatch>,
+    batches: SmallVec<[PendingBatch; 1]>,
     waiting_for: usize,
     unconfirmed: Rc<UnconfirmedBatches>,
     /// Only a sampled request has one.
@@ -121,7 +123,7 @@ pub fn begin(
             responses: Vec::with_capacity(request.topic_data.len()),
             ..Default::default()
         },
-        batches: Vec::with_capacity(batches),
+        batches: SmallVec::with_capacity(batches),
         waiting_for: 0,
         unconfirmed: session.unconfirmed.clone(),
         trace: RequestTrace::sample(arrived, batches),
@@ -375,18 +377,20 @@ impl PendingProduce {
             });
         }
         if self.acks != Ok(Acks::None) {
-            self.add_leaders(context, session);
+            if self.has_errors() {
+                self.add_leaders(context, session);
+            }
             return Answer::Response(self.response);
         }
-        let mut results = self
-            .response
-            .responses
-            .iter()
-            .flat_map(|topic| &topic.partition_responses);
-        if results.all(|result| result.error_code.is_ok()) {
-            Answer::Nothing
-        } else {
-            Answer::Disconnect
+        match self.has_errors() {
+            true => Answer::Disconnect,
+            false => Answer::Nothing,
         }
+    }
+
+    fn has_errors(&self) -> bool {
+        let topics = self.response.responses.iter();
+        let mut results = topics.flat_map(|topic| &topic.partition_responses);
+        results.any(|result| !result.error_code.is_ok())
     }
 }

@@ -4,6 +4,9 @@ use std::io::IoSlice;
 
 use super::super::preallocation::SMALL_SYNC_BYTES_MAX;
 
+/// The memory that is kept for the next append.
+const SPARE_BYTES_MAX: usize = 512;
+
 #[derive(Debug)]
 pub(super) struct UnsyncedTail {
     /// The last bytes before `end`.
@@ -40,7 +43,9 @@ impl UnsyncedTail {
     pub fn record_sync(&mut self, position: u64) {
         self.synced = position;
         let unsynced = self.end.saturating_sub(position) as usize;
-        self.bytes = self.bytes[self.bytes.len().saturating_sub(unsynced)..].to_vec();
+        self.bytes
+            .drain(..self.bytes.len().saturating_sub(unsynced));
+        self.bytes.shrink_to(SPARE_BYTES_MAX);
     }
 
     /// The position and the bytes of all that is unsynced, if that is known.
