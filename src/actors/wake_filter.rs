@@ -95,6 +95,7 @@ mod tests {
 
     use futures_util::FutureExt;
     use tokio::sync::mpsc;
+    use tokio::time::timeout;
 
     use super::*;
 
@@ -121,7 +122,8 @@ mod tests {
         let send_all = move || (0..10_000).try_for_each(|item| sender.blocking_send(item));
         let sending = std::thread::spawn(send_all);
         let items = filter_stream(stream::poll_fn(|task| receiver.poll_recv(task)));
-        assert_eq!(items.count().await, 10_000);
+        let count = timeout(Duration::from_secs(60), items.count()).await;
+        assert_eq!(count, Ok(10_000));
         sending.join().unwrap().unwrap();
     }
 }

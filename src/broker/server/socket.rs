@@ -216,3 +216,47 @@ impl SocketWriter {
         }
     }
 }
+
+#[cfg(all(test, target_os = "linux"))]
+pub(crate) mod tests {
+    use std::io::Write;
+    use std::net;
+    use std::pin::pin;
+
+    use super::*;
+
+    const WAIT_MAX: Duration = Duration::from_secs(30);
+    const MOMENT: Duration = Duration::from_millis(20);
+
+    /// The client's end, and the broker's halves.
+    pub fn connect() -> (net::TcpStream, SocketReader, SocketWriter) {
+        let listener = net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let client = net::TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+        let (tcp, _) = listener.accept().unwrap();
+        tcp.set_nonblocking(true).unwrap();
+        let (reader, writer) = TcpSocket { tcp, tls: None }.into_split().unwrap();
+        (client, reader, writer)
+    }
+
+    #[actix_rt::test]
+    async fn bytes_gather_until_there_are_enough() {
+        let (mut client, reader, _writer) = connect();
+        let mut gathering = pin!(reader.gather(4, 2 * WAIT_MAX));
+        assert!(timeout(MOMENT, &mut gathering).await.is_err());
+        client.write_all(b"abc").unwrap();
+        assert!(timeout(MOMENT, &mut gathering).await.is_err());
+        client.write_all(b"d").unwrap();
+        timeout(WAIT_MAX, gathering).await.unwrap().unwrap();
+    }
+
+    #[actix_rt::test]
+    async fn too_few_bytes_are_readable_when_the_time_is_over() {
+        let (mut client, reader, _writer) = connect();
+        let (gathered, written) = tokio::join!(biased; reader.gather(4, MOMENT), async {
+            client.write_all(b"abc")
+        });
+        gathered.and(written).unwrap();
+        timeout(WAIT_MAX, reader.readable()).await.unwrap().unwrap();
+        assert_eq!(reader.try_read(&mut BytesMut::with_capacity(9)).unwrap(), 3);
+    }
+}

@@ -82,3 +82,49 @@ impl Outbox {
         self.in_flight.available_permits() + response.charge as usize == self.in_flight_bytes_max
     }
 }
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use std::io::Read;
+
+    use bytes::Bytes;
+
+    use super::*;
+    use crate::socket::tests::connect;
+
+    const CHARGE: u32 = 10;
+
+    fn response_to_a_request(in_flight: &Semaphore, bytes: Vec<u8>) -> Outgoing {
+        in_flight.try_acquire_many(CHARGE).unwrap().forget();
+        Outgoing {
+            segments: Bytes::from(bytes).into(),
+            charge: CHARGE,
+            hold: Default::default(),
+        }
+    }
+
+    #[actix_rt::test]
+    async fn responses_bypass_the_writer_until_the_socket_is_full_and_then_none_overtakes() {
+        let (mut client, _reader, socket) = connect();
+        socket.writable().await.unwrap();
+        let (shared, in_flight) = (SharedSocket::new(socket), Arc::new(Semaphore::new(100)));
+        let (outbox, mut queue) = Outbox::new(&shared, in_flight.clone());
+        let mut sent = Vec::new();
+        while queue.is_empty() {
+            let bytes = Vec::from_iter((0..50_021).map(|number| (number % 251) as u8));
+            sent.extend_from_slice(&bytes);
+            outbox.send(response_to_a_request(&in_flight, bytes));
+        }
+        let rest = queue.try_recv().unwrap().segments.to_bytes();
+        let mut received = vec![0; sent.len() - rest.len()];
+        client.read_exact(&mut received).unwrap();
+        assert!(!received.is_empty() && [&received[..], &rest].concat() == sent);
+
+        // The socket has room again, but the writer hasn't sent that rest.
+        shared.socket.writable().await.unwrap();
+        outbox.send(response_to_a_request(&in_flight, b"next".into()));
+        assert_eq!(queue.try_recv().unwrap().segments.to_bytes(), "next");
+        drop(shared.into_used().unwrap());
+        assert_eq!(client.read(&mut [0]).unwrap(), 0);
+    }
+}
