@@ -19,6 +19,9 @@ replay_mb_s=50
 catch_up_mb_s=200
 # For this long after a bulk write, a virtual disk was seen to stall any program's syncs for 100 ms now and then.
 disk_recovery_seconds=12
+plain_file_bytes=$((256 << 20))
+# More than Klamm's tail cache holds.
+newer_megabytes=150
 java_partitions=100
 java_records_s=5000
 # In thousands of records per second.
@@ -57,7 +60,7 @@ used_memory() {
     [[ -n ${is_warm_up:-} && $loads != used_memory ]] || in_turns bulk '1 KiB, recently used memory' 1024 $((bulk_bytes / 2))
 }
 
-# Three passes of one consumer over the same records, and then ten consumers together.
+# Three passes of one consumer over the same older records, and then ten consumers together. All get recently used memory.
 replays() {
     in_turns replay_again_and_again
 }
@@ -128,6 +131,7 @@ mixed() {
 
 create_lasting_topics() {
     librdkafka create --topic single
+    [[ $loads != *catching_up* ]] || head -c $plain_file_bytes /dev/urandom >"$work/plain"
     [[ $loads =~ keyed|mixed ]] || return 0
     librdkafka create --topic keyed --partitions 300
     create_backlog old $replay_mb_s
@@ -157,17 +161,21 @@ bulk() {
 }
 
 replay_again_and_again() {
-    local records pass
+    local records pass used_bytes
     records=$(scaled $((slow_bulk_bytes / 1024 / nodes)))
+    [ -n "${is_warm_up:-}" ] || used_bytes=$(scaled $((2 * slow_bulk_bytes)))
     new_topic_name
     local all=(--topic "$topic" --records "$records")
     librdkafka create --topic "$topic" --partitions $partitions
     librdkafka produce "${all[@]}" --size 1024 >/dev/null
+    librdkafka create --topic "$topic-newer"
+    librdkafka produce --topic "$topic-newer" --size 10000 --records $((newer_megabytes * 100)) >/dev/null
     for pass in first second third; do
         throughput "replay 1 KiB, $pass pass" librdkafka consume "${all[@]}" --set $consumer_setting
     done
     throughput 'ten consumers replay 1 KiB together' librdkafka consume "${all[@]}" --set $consumer_setting --consumers 10
     librdkafka delete --topic "$topic"
+    librdkafka delete --topic "$topic-newer"
 }
 
 traffic_by_java() {
@@ -204,6 +212,8 @@ writes_beside_a_replay() {
     create_backlog "$topic" $catch_up_mb_s
     [ -n "${is_warm_up:-}" ] || sleep $disk_recovery_seconds
     small_writes 'small writes alone' --topic single --rate 1000
+    [ -n "${is_warm_up:-}" ] ||
+        load=traffic_beside_a_plain_read small_writes 'small writes beside a plain read' --topic single --rate 1000
     small_writes 'small writes beside a replay' --topic single --rate 1000 --replay "$topic" --replay-mb-s $catch_up_mb_s
     row 'small writes beside a replay: replayed MB/s' "$(value replay_mb_s <<<"$measured")"
     librdkafka delete --topic "$topic"
@@ -211,7 +221,7 @@ writes_beside_a_replay() {
 
 # small_writes LABEL OPTION…: one record a request.
 small_writes() {
-    throughput "$1" traffic "${@:2}" --set linger.ms=0 --set batch.num.messages=1
+    throughput "$1" "${load:-traffic}" "${@:2}" --set linger.ms=0 --set batch.num.messages=1
     latencies "$1: acknowledged" '' p50 p99
 }
 
@@ -253,6 +263,15 @@ librdkafka() {
 
 traffic() {
     librdkafka traffic --seconds "$(scaled $((load_seconds * 1000)))e-3" --set $consumer_setting "$@"
+}
+
+# A program that isn't a broker reads from the disk as fast as the replay.
+traffic_beside_a_plain_read() {
+    local reader status=0
+    benches/read-slowly.py "$work/plain" $catch_up_mb_s >/dev/null &
+    reader=$!
+    traffic "$@" || status=$?
+    kill $reader && return $status
 }
 
 # java_client CLASS ARGUMENT…
