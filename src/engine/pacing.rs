@@ -3,15 +3,19 @@
 //! On a fast disk nearly each small request gets a wake-up, a read, a write and a sync of its own. A producer that sends without
 //! waiting for its answers loses nothing if several requests share all of those.
 //!
-//! It does lose if a pause fills its *window*: the number of requests that it may have unanswered. So a pause needs half of the
-//! window to be free. If one fills it anyway, the connection does without pauses for a while, and for twice as long each time.
-//! The window is taken to be the most requests that were unanswered, until the producer repeatedly stops short of that.
+//! It does lose if a pause makes it wait for answers. There are two signs of that, after which the connection does without pauses
+//! for a while:
+//!
+//! - A pause fills the producer's *window*: the most requests that it has had unanswered. A pause begins only while half of the
+//!   window is free.
+//! - After many pauses, the producer sends nothing more until it gets an answer. Then it flushes often, or its window has shrunk.
 
-/// How many reads follow each other without a pause after one has filled the window.
+/// How many reads follow each other without a pause after such a sign.
 const UNPACED_READS_MIN: u32 = 8;
 const UNPACED_READS_MAX: u32 = 4096;
-/// After this many stops, the window is taken to have shrunk.
-const STOPS_MAX: u32 = 32;
+/// A stop outweighs this many times that the producer goes on. The second sign takes 16 stops in a row, or more in a mixture.
+const STOP_WEIGHT: u32 = 3;
+const DOUBT_MAX: u32 = 16 * STOP_WEIGHT;
 
 /// What the requests of a read wait for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,7 +32,7 @@ pub enum NextRead {
     /// As soon as anything arrives.
     #[default]
     AtOnce,
-    /// In about a millisecond, or when much has arrived.
+    /// In one or two milliseconds, or when much has arrived.
     AfterPause,
 }
 
@@ -40,12 +44,10 @@ pub struct ReadPacer {
     window: usize,
     /// How many were unanswered after the last pause, until it is known whether the producer could have sent more.
     possible_window: Option<usize>,
-    /// The number of unanswered requests at which it has last sent no more.
-    stopped_at: usize,
-    /// How often it has stopped since it last went further than that.
-    stops: u32,
+    /// Rises each time that it couldn't, and falls each time that it could.
+    doubt: u32,
     unpaced_reads: u32,
-    /// What `unpaced_reads` was last set to. It falls with each pause that leaves room in the window.
+    /// The unpaced reads after a full window. It doubles with each, and falls with each pause that leaves room.
     penalty: u32,
 }
 
@@ -98,13 +100,13 @@ impl ReadPacer {
         let Some(possible_window) = self.possible_window.take() else {
             return;
         };
-        if !has_sent_more() {
-            (self.stopped_at, self.stops) = (possible_window, self.stops + 1);
-        } else if possible_window >= self.stopped_at {
-            self.stops = 0;
-        }
-        if self.stops == STOPS_MAX {
-            (self.window, self.stops) = (possible_window, 0);
+        self.doubt = match has_sent_more() {
+            true => self.doubt.saturating_sub(1),
+            false => self.doubt + STOP_WEIGHT,
+        };
+        if self.doubt >= DOUBT_MAX {
+            (self.window, self.doubt) = (possible_window, 0);
+            self.unpaced_reads = UNPACED_READS_MAX;
         }
     }
 }

@@ -43,7 +43,7 @@ const PREALLOCATED_BYTES_MAX: usize = 2 * 1024 * 1024;
 /// The memory that a request in flight needs in addition to its frame.
 const REQUEST_OVERHEAD_BYTES: usize = 2 * 1024;
 
-/// A pipelining producer's requests gather for this time, or up to this size. The timer adds about as much again.
+/// A pipelining producer's requests gather for this time, or up to this size. The coarse timer makes it one or two milliseconds.
 const GATHERING_TIME: Duration = Duration::from_micros(500);
 const GATHERED_BYTES: u16 = 16 * 1024;
 
