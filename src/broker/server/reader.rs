@@ -202,7 +202,7 @@ impl Reader {
         if std::mem::take(&mut self.yield_first) {
             tokio::task::yield_now().await;
         } else if next_read == NextRead::AfterPause && has_handled_all {
-            Box::pin(self.socket.gather(GATHERED_BYTES, GATHERING_TIME)).await?;
+            Box::pin(self.socket.gather(GATHERED_BYTES, GATHERING_TIME)).await;
         }
         let mut frame_start = None;
         loop {

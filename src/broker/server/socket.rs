@@ -88,6 +88,24 @@ impl Socket for Checksummed {
     }
 }
 
+/// While it exists, a few bytes don't make its socket readable.
+struct LowWaterMark<'a>(BorrowedFd<'a>);
+
+impl LowWaterMark<'_> {
+    fn raise(socket: BorrowedFd<'_>, bytes: u16) -> Option<LowWaterMark<'_>> {
+        platform().set_readable_from(socket, bytes).ok()?;
+        Some(LowWaterMark(socket))
+    }
+}
+
+impl Drop for LowWaterMark<'_> {
+    fn drop(&mut self) {
+        if let Err(error) = platform().set_readable_from(self.0, 1) {
+            log::error!("can't lower a socket's low-water mark, so its client may wait: {error}");
+        }
+    }
+}
+
 impl SocketReader {
     /// `None` if it reads from a local socket.
     pub fn tcp(&self) -> Option<&Arc<tcp::OwnedReadHalf>> {
@@ -114,16 +132,12 @@ impl SocketReader {
 
     /// Waits until this many bytes have arrived, but no longer than `time_max`. Fewer bytes don't wake the thread.
     /// Where that isn't possible, it returns at once.
-    pub async fn gather(&self, bytes: u16, time_max: Duration) -> io::Result<()> {
-        let Some(tcp) = self.tcp().map(|tcp| (**tcp).as_ref().as_fd()) else {
-            return Ok(());
-        };
-        if platform().set_readable_from(tcp, bytes).is_err() {
-            return Ok(());
+    pub async fn gather(&self, bytes: u16, time_max: Duration) {
+        let tcp = self.tcp().map(|tcp| (**tcp).as_ref().as_fd());
+        if let Some(_raised) = tcp.and_then(|tcp| LowWaterMark::raise(tcp, bytes)) {
+            // The next read reports an error of the socket.
+            let _ = timeout(time_max, self.readable()).await;
         }
-        // The next read reports an error of the socket.
-        let _ = timeout(time_max, self.readable()).await;
-        platform().set_readable_from(tcp, 1)
     }
 
     /// Reads into the buffer's free capacity. Fails with `WouldBlock` if there is nothing to read.
@@ -246,17 +260,19 @@ pub(crate) mod tests {
         client.write_all(b"abc").unwrap();
         assert!(timeout(MOMENT, &mut gathering).await.is_err());
         client.write_all(b"d").unwrap();
-        timeout(WAIT_MAX, gathering).await.unwrap().unwrap();
+        timeout(WAIT_MAX, gathering).await.unwrap();
     }
 
     #[actix_rt::test]
-    async fn too_few_bytes_are_readable_when_the_time_is_over() {
+    async fn too_few_bytes_are_readable_after_the_time_is_over_or_the_wait_is_cancelled() {
         let (mut client, reader, _writer) = connect();
-        let (gathered, written) = tokio::join!(biased; reader.gather(4, MOMENT), async {
-            client.write_all(b"abc")
-        });
-        gathered.and(written).unwrap();
-        timeout(WAIT_MAX, reader.readable()).await.unwrap().unwrap();
-        assert_eq!(reader.try_read(&mut BytesMut::with_capacity(9)).unwrap(), 3);
+        for (time_max, cancelled_after) in [(MOMENT, WAIT_MAX), (WAIT_MAX, MOMENT)] {
+            let gathering = timeout(cancelled_after, reader.gather(4, time_max));
+            let writing = async { client.write_all(b"abc").unwrap() };
+            let (gathered, ()) = tokio::join!(biased; gathering, writing);
+            assert_eq!(gathered.is_ok(), time_max < cancelled_after);
+            timeout(WAIT_MAX, reader.readable()).await.unwrap().unwrap();
+            assert_eq!(reader.try_read(&mut BytesMut::with_capacity(9)).unwrap(), 3);
+        }
     }
 }

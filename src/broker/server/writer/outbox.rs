@@ -66,6 +66,7 @@ impl Outbox {
         // TLS may keep bytes that only the writer would flush.
         if let (SocketWriter::Plain(_), [bytes]) = (&shared.socket, response.segments.pieces())
             && bytes.len() <= SMALL_BUFFER_BYTES
+            && response.hold.placeholders.is_empty()
             && self.is_alone(&response)
             && let Ok(written) = shared.socket.try_write(&[IoSlice::new(bytes)])
         {
