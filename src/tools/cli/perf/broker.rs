@@ -15,6 +15,8 @@ use klamm_protocol::describe_cluster;
 const PROCESS_NAME: &str = "klamm";
 /// In a shorter measurement the rounding to ticks would distort the CPU time per record.
 const MEASUREMENT_SECONDS_MIN: f64 = 1.0;
+/// The same for its CPU time, which is counted in hundredths of a second.
+const CPU_SECONDS_MIN: f64 = 0.1;
 /// Time between two samples of the memory.
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -119,7 +121,9 @@ impl Watch {
 impl Usage {
     /// CPU microseconds per record; `None` if the measurement was too short.
     pub fn us_per_record(&self, records: u64) -> Option<f64> {
-        let is_long_enough = self.seconds >= MEASUREMENT_SECONDS_MIN && records > 0;
+        let is_long_enough = self.seconds >= MEASUREMENT_SECONDS_MIN
+            && self.cpu_seconds >= CPU_SECONDS_MIN
+            && records > 0;
         is_long_enough.then(|| self.cpu_seconds * 1e6 / records as f64)
     }
 
@@ -145,7 +149,9 @@ pub fn usage_rows(
     };
     let per_record = match us_per_record {
         Some(us) => format!("{us:.3} µs per record"),
-        None => "a figure per record needs a run of at least a second".into(),
+        None => {
+            "a figure per record needs a run of at least a second, and 0.1 s of CPU time".into()
+        }
     };
     let (percent, process) = (usage.cpu_percent, usage.process_id);
     let cpu = format!("{per_record} ({percent:.1} % of a core), for process {process} only");
@@ -170,5 +176,10 @@ mod tests {
         assert_eq!(usage(0.9).us_per_record(1_000_000), None);
         assert_eq!(usage(1.0).us_per_record(1_000_000), Some(0.5));
         assert_eq!(usage(1.0).us_per_record(0), None);
+        let two_ticks = Usage {
+            cpu_seconds: 0.02,
+            ..usage(5.0)
+        };
+        assert_eq!(two_ticks.us_per_record(5_000), None);
     }
 }

@@ -67,7 +67,7 @@ pub fn run(args: Args) -> Result<(), CliError> {
     let mut wire = args.target.connect()?;
     let broker = Broker::find(&mut wire)?.ok_or_else(|| {
         CliError::failed(
-            "the broker isn't running on this machine: this command needs the broker's machine, \
+            "can't find the broker's process: this command needs the broker's machine, \
              Linux, and a broker whose binary is named klamm",
         )
     })?;

@@ -35,7 +35,8 @@ const RECORDS_BYTES_MAX: usize = 128 * 1024 * 1024;
 pub struct Args {
     #[command(flatten)]
     target: Target,
-    /// Number of connections, each with its own thread
+    /// Number of connections, each with its own thread. They divide the partitions; if they are more, some
+    /// partitions are read several times
     #[arg(long, default_value_t = 1, value_name = "N")]
     consumers: usize,
     /// Maximum size of a fetch, which reads one partition

@@ -33,7 +33,7 @@ pub struct Args {
     #[arg(long, default_value_t = 8, value_name = "N")]
     in_flight: usize,
     /// Records per second over all connections [default: as many as the broker acknowledges]
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     rate: Option<u64>,
     #[command(flatten)]
     writing: Writing,

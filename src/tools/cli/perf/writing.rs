@@ -74,7 +74,7 @@ pub struct Written {
     /// The first error.
     pub first_failure: Option<String>,
     pub record_size: usize,
-    /// Time until the last record was acknowledged, or with acks=0 read by the broker.
+    /// Time until the last record was acknowledged, or with acks=0 read by the broker. At least what --rate allows.
     pub seconds: f64,
     pub records_per_s: u64,
     /// Time from a request to its acknowledgement; with --rate from when it was due.
@@ -160,7 +160,10 @@ impl Writing {
             None => closed_loop::<produce::Api>(&mut wire, in_flight, next, done)?,
             Some(rate) => {
                 let interval = connection.interval(rate as f64 / load.batch_records as f64);
+                let end = Instant::now() + connection.interval(rate as f64).mul_f64(records as f64);
                 open_loop::<produce::Api>(&mut wire, interval, in_flight, next, done)?;
+                // A batch is sent at the start of its time. Without the rest of the last one's, the rate would seem higher.
+                thread::sleep(end.saturating_duration_since(Instant::now()));
             }
         }
         Ok(outcome)
