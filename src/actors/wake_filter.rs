@@ -1,29 +1,15 @@
 //! Spares an actor's waiting futures the polls that are meant for others.
 //!
-//! An actor is one task. Whatever wakes it, actix polls its mailbox and then every timer and stream. A partition's leader
-//! has four timers that are seconds away, and would poll them twice for each request.
+//! An actor is one task. Whatever wakes it, actix polls its mailbox and then every timer and stream. A connection would
+//! poll its socket for each answer of a partition.
 
 use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::task::{self, Poll, Wake, Waker};
-use std::time::Duration;
 
-use actix::fut::wrap_future;
-use actix::prelude::*;
-use futures_util::{StreamExt, stream};
-use tokio::time::sleep;
-
-/// Like [`AsyncContext::run_later`], for a timer that stays while the actor handles many messages. It can't be cancelled.
-pub(crate) fn run_later<A: Actor<Context = Context<A>>>(
-    context: &mut Context<A>,
-    delay: Duration,
-    job: impl FnOnce(&mut A, &mut Context<A>) + 'static,
-) {
-    let timer = wrap_future(filter_future(sleep(delay)));
-    context.spawn(timer.map(|(), actor, context| job(actor, context)));
-}
+use futures_util::{Stream, StreamExt, stream};
 
 /// Polls the future only after its own wake-ups. These go to the task that has polled it first, so in any other task
 /// it would wait for ever.
@@ -92,6 +78,7 @@ impl WakeFilter {
 #[cfg(test)]
 mod tests {
     use std::cell::Cell;
+    use std::time::Duration;
 
     use futures_util::FutureExt;
     use tokio::sync::mpsc;

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use super::closing::{close, sleep};
 use super::isolation::readable_to;
 use super::log_epochs::LogEpochs;
-use super::log_keeper::{Cleaning, LogActor, LogKeeper, Synced, refusal, run_blocking};
+use super::log_keeper::{Cleaning, Due, LogActor, LogKeeper, Synced, refusal, run_blocking};
 use super::messages::{
     Close, DescribeHistory, DescribeTail, ListProducers, Read, ReadFrom, ReadReply, Rested, Sleep,
     Update,
@@ -437,6 +437,14 @@ impl Handler<Synced> for PartitionFollower {
         if let Some(ack) = ack {
             self.send_ack(ack);
         }
+    }
+}
+
+impl Handler<Due<Self>> for PartitionFollower {
+    type Result = ();
+
+    fn handle(&mut self, due: Due<Self>, context: &mut Self::Context) {
+        due.run(self, context);
     }
 }
 

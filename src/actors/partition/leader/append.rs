@@ -9,7 +9,6 @@ use super::{PartitionLeader, is_failure};
 use crate::latency::{MAILBOX_WAIT, REPLICATION};
 use crate::partition::messages::{Append, AppendItem, AppendReceipt, AppendResult, AppendTicket};
 use crate::partition::traffic::Appended;
-use crate::wake_filter::run_later;
 use klamm_engine::replica::{Acks, Commit};
 use klamm_engine::tier::Recovery;
 use klamm_model::{ErrorCode, Refusal, Timestamp, Uptime};
@@ -210,11 +209,13 @@ impl PartitionLeader {
     fn schedule_expiry(&mut self, context: &mut Context<Self>) {
         if self.expiry == Expiry::Off && self.replica.waiting_producers() > 0 {
             self.expiry = Expiry::Scheduled;
-            run_later(context, EXPIRY_INTERVAL, |leader, context| {
-                leader.expiry = Expiry::Off;
-                leader.expire();
-                leader.schedule_expiry(context);
-            });
+            self.keeper
+                .timers
+                .run_later(context, EXPIRY_INTERVAL, |leader, context| {
+                    leader.expiry = Expiry::Off;
+                    leader.expire();
+                    leader.schedule_expiry(context);
+                });
         }
     }
 

@@ -26,7 +26,7 @@ use actix::prelude::*;
 
 use super::closing::{close, sleep};
 use super::isolation::readable_to;
-use super::log_keeper::{Cleaning, LogActor, LogKeeper, Synced, refusal};
+use super::log_keeper::{Cleaning, Due, LogActor, LogKeeper, Synced, refusal};
 use super::messages::{
     AppendItem, AppendTicket, Close, ListProducers, Read, ReadFrom, ReadReply, Rested, Sleep,
     Update,
@@ -344,6 +344,14 @@ impl Handler<ListProducers> for PartitionLeader {
 
     fn handle(&mut self, _: ListProducers, _: &mut Self::Context) -> Self::Result {
         MessageResult(self.keeper.log.active_producers())
+    }
+}
+
+impl Handler<Due<Self>> for PartitionLeader {
+    type Result = ();
+
+    fn handle(&mut self, due: Due<Self>, context: &mut Self::Context) {
+        due.run(self, context);
     }
 }
 

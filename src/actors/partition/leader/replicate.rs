@@ -18,7 +18,6 @@ use crate::partition::planned_read::PlannedRead;
 use crate::replication::{
     FollowerReply, LeaderInbox, LinkEvent, PushMessage, Replicator, SendOutcome, Turn, TurnGranted,
 };
-use crate::wake_filter::run_later;
 use klamm_engine::metadata::TopicConfig;
 use klamm_engine::replica::{Epochs, Pace, Push, PushPlan, ThrottledPush};
 use klamm_engine::supervision::Assignment;
@@ -291,12 +290,14 @@ impl PartitionLeader {
             return;
         }
         self.pushing.recheck_scheduled = true;
-        run_later(context, RECHECK_INTERVAL, |leader, context| {
-            leader.pushing.recheck_scheduled = false;
-            leader.replica.tick(Uptime::now());
-            leader.propose_isr(context);
-            leader.push_all(context);
-        });
+        self.keeper
+            .timers
+            .run_later(context, RECHECK_INTERVAL, |leader, context| {
+                leader.pushing.recheck_scheduled = false;
+                leader.replica.tick(Uptime::now());
+                leader.propose_isr(context);
+                leader.push_all(context);
+            });
     }
 }
 

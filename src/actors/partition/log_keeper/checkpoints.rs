@@ -7,7 +7,6 @@ use futures_util::FutureExt;
 use tokio::sync::oneshot;
 
 use super::{LogActor, LogKeeper, Sync};
-use crate::wake_filter::run_later;
 use klamm_engine::replica::CommitRule;
 use klamm_model::Uptime;
 use klamm_storage::checkpoint::CheckpointJob;
@@ -40,7 +39,7 @@ impl LogKeeper {
         } else {
             delay += until_next_slot(delay / CHECKPOINT_SLOTS);
         }
-        run_later(context, delay, |actor, context| {
+        self.timers.run_later(context, delay, |actor, context| {
             actor.keeper().checkpoint(context);
         });
     }

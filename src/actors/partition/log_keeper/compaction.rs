@@ -10,7 +10,6 @@ use actix::prelude::*;
 
 use super::{LogActor, LogKeeper};
 use crate::status::ActorStatus;
-use crate::wake_filter::run_later;
 use klamm_model::{Now, Offset};
 use klamm_storage::cleaner::{LogOwner, ReplaceReply};
 use klamm_storage::log::{CompactionOutcome, LogError, Replacement};
@@ -55,7 +54,7 @@ impl<A: LogActor> LogOwner for Owner<A> {
 impl LogKeeper {
     /// Waits for the rest of the cleaner's backoff, which may change meanwhile, and then checks the log.
     pub(super) fn schedule_compaction<A: LogActor>(
-        &self,
+        &mut self,
         waited: Duration,
         context: &mut Context<A>,
     ) {
@@ -65,15 +64,16 @@ impl LogKeeper {
             .settings()
             .backoff
             .saturating_sub(waited);
-        run_later(context, rest.min(BACKOFF_STEP), move |actor, context| {
-            if rest > BACKOFF_STEP {
-                return actor
-                    .keeper()
-                    .schedule_compaction(waited + BACKOFF_STEP, context);
-            }
-            Self::check_compaction(actor, context);
-            actor.keeper().schedule_compaction(Duration::ZERO, context);
-        });
+        self.timers
+            .run_later(context, rest.min(BACKOFF_STEP), move |actor, context| {
+                if rest > BACKOFF_STEP {
+                    return actor
+                        .keeper()
+                        .schedule_compaction(waited + BACKOFF_STEP, context);
+                }
+                Self::check_compaction(actor, context);
+                actor.keeper().schedule_compaction(Duration::ZERO, context);
+            });
     }
 
     pub fn check_compaction<A: LogActor>(actor: &mut A, context: &mut Context<A>) {

@@ -4,6 +4,7 @@ mod checkpoints;
 mod compaction;
 mod retention;
 mod syncs;
+mod timers;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,9 +23,11 @@ use klamm_storage::syncer::{Syncer, abort_if_fatal};
 use checkpoints::Checkpoint;
 use compaction::CompactionState;
 use syncs::{FlushTimer, Sync, SyncRetry};
+use timers::Timers;
 
 pub use compaction::Cleaning;
 pub use syncs::Synced;
+pub use timers::Due;
 
 /// The same for all logs of a node.
 #[derive(Clone, Copy, Debug)]
@@ -53,6 +56,7 @@ pub struct LogKeeper {
     pub settings: LogKeeperSettings,
     /// For errors that each request would repeat.
     pub error_log: LogLimiter,
+    pub timers: Timers,
     retention_clock: SettledClock,
     workers: LogWorkers,
     sync: Sync,
@@ -70,7 +74,9 @@ pub struct LogKeeper {
 }
 
 /// An actor that owns a log.
-pub trait LogActor: Actor<Context = Context<Self>> + Handler<Synced> + Handler<Cleaning> {
+pub trait LogActor:
+    Actor<Context = Context<Self>> + Handler<Synced> + Handler<Cleaning> + Handler<Due<Self>>
+{
     fn keeper(&mut self) -> &mut LogKeeper;
 
     /// The offset below which all replicas are known to have everything.
@@ -117,6 +123,7 @@ impl LogKeeper {
             tiering,
             settings,
             error_log: LogLimiter::default(),
+            timers: Timers::default(),
             retention_clock,
             workers,
             sync: Sync::Idle,

@@ -3,14 +3,13 @@
 use actix::Context;
 
 use super::{LogActor, LogKeeper};
-use crate::wake_filter::run_later;
 use klamm_model::{Now, Offset, Timestamp};
 use klamm_storage::log::{LogError, RemovalJob};
 use klamm_storage::syncer::abort_if_fatal;
 
 impl LogKeeper {
-    pub(super) fn schedule_retention<A: LogActor>(&self, context: &mut Context<A>) {
-        run_later(
+    pub(super) fn schedule_retention<A: LogActor>(&mut self, context: &mut Context<A>) {
+        self.timers.run_later(
             context,
             self.settings.retention_interval,
             |actor, context| {
