@@ -17,6 +17,7 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use futures_util::stream::{self, Stream};
+use smallvec::SmallVec;
 use thiserror::Error;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, Sleep, sleep};
@@ -140,7 +141,8 @@ struct LargeFrame {
 }
 
 /// The complete frames of one read, or the end of the connection.
-pub type Arrival = Result<Vec<Received>, Ended>;
+pub type Arrival = Result<Frames, Ended>;
+type Frames = SmallVec<[Received; 1]>;
 
 /// Reads frames until the connection ends. The last item is the reason.
 pub fn arrivals(
@@ -196,7 +198,7 @@ struct Reader {
 }
 
 impl Reader {
-    async fn next(&mut self) -> Result<Vec<Received>, Ended> {
+    async fn next(&mut self) -> Arrival {
         let next_read = self.controls.next_read.take();
         let has_handled_all = self.frames.is_empty() && self.buffer.is_empty();
         if std::mem::take(&mut self.yield_first) {
@@ -282,7 +284,7 @@ impl Reader {
     }
 
     /// Returns the large frame, or as many small ones as can be in flight together.
-    async fn take_frames(&mut self) -> Result<Vec<Received>, Ended> {
+    async fn take_frames(&mut self) -> Arrival {
         let Some(LargeFrame { charge, .. }) = self.large.take() else {
             return self.take_small_frames().await;
         };
@@ -290,17 +292,17 @@ impl Reader {
         self.yield_first = true;
         let frame = self.frames.pop_front();
         let received = frame.map(|frame| Received { frame, charge });
-        Ok(Vec::from_iter(received))
+        Ok(Frames::from_iter(received))
     }
 
     /// Waits until the connection may have these frames in flight.
-    async fn take_small_frames(&mut self) -> Result<Vec<Received>, Ended> {
+    async fn take_small_frames(&mut self) -> Arrival {
         let all = self.limits.in_flight_bytes_max as u32;
         let count = match self.throttle.is_active() {
             true => self.frames_before_pause(),
             false => self.frames.len(),
         };
-        let mut received = Vec::with_capacity(count);
+        let mut received = Frames::with_capacity(count);
         let mut sum = 0;
         for _ in 0..count {
             let in_flight = self.cost(self.frames[0].len());

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use foldhash::HashMap;
+use smallvec::SmallVec;
 
 use super::SchemaValidator;
 use super::rules::{BatchRules, Stage, refusal};
@@ -24,9 +25,11 @@ const CHECK_TIME: Duration = Duration::from_millis(20);
 
 /// The batches of all requests of a read, by partition and in order.
 pub struct Appends {
-    partitions: HashMap<PartitionId, (PartitionHandle, Vec<Item>)>,
-    /// The batches that must be checked or recompressed: their partitions and indexes.
-    unready: VecDeque<(PartitionId, usize)>,
+    partitions: SmallVec<[(PartitionHandle, Vec<Item>); 1]>,
+    /// The index of each partition but the first, so that a read for one partition needs no table.
+    indexes: HashMap<PartitionId, usize>,
+    /// The batches that must be checked or recompressed: the indexes of their partitions, and their own.
+    unready: VecDeque<(usize, usize)>,
     /// The number of bytes that may still be decompressed on the arbiter.
     pub(super) inline_bytes_left: usize,
 }
@@ -46,7 +49,8 @@ pub(super) struct Item {
 impl Default for Appends {
     fn default() -> Appends {
         Appends {
-            partitions: HashMap::default(),
+            partitions: SmallVec::new(),
+            indexes: HashMap::default(),
             unready: VecDeque::new(),
             inline_bytes_left: DECOMPRESSED_INLINE_BYTES_MAX,
         }
@@ -55,20 +59,26 @@ impl Default for Appends {
 
 impl Appends {
     pub(super) fn push(&mut self, partition: &PartitionHandle, item: Item) {
-        // Items are large, and most reads have only one for a partition.
-        let (_, items) = self
-            .partitions
-            .entry(partition.id())
-            .or_insert_with(|| (partition.clone(), Vec::with_capacity(1)));
+        let (id, count) = (partition.id(), self.partitions.len());
+        let index = match self.partitions.first() {
+            Some((first, _)) if first.id() != id => *self.indexes.entry(id).or_insert(count),
+            _ => 0,
+        };
+        if index == count {
+            // Items are large, and most reads have only one for a partition.
+            self.partitions
+                .push((partition.clone(), Vec::with_capacity(1)));
+        }
+        let (_, items) = &mut self.partitions[index];
         if let Stage::Pending(_) = item.stage {
-            self.unready.push_back((partition.id(), items.len()));
+            self.unready.push_back((index, items.len()));
         }
         items.push(item);
     }
 
     /// Whether there are batches, and all have acks=all.
     pub fn await_commits(&self) -> bool {
-        let mut items = self.partitions.values().flat_map(|(_, items)| items);
+        let mut items = self.partitions.iter().flat_map(|(_, items)| items);
         !self.partitions.is_empty() && items.all(|item| item.acks == Acks::All)
     }
 
@@ -81,10 +91,8 @@ impl Appends {
     fn check_for(&mut self, time: Duration, validator: &dyn SchemaValidator) {
         let end = Instant::now() + time;
         while let Some((partition, place)) = self.unready.pop_front() {
-            let items = self.partitions.get_mut(&partition);
-            if let Some(item) = items.and_then(|(_, items)| items.get_mut(place)) {
-                item.check(validator);
-            }
+            let (_, items) = &mut self.partitions[partition];
+            items[place].check(validator);
             if Instant::now() >= end {
                 return;
             }
@@ -93,7 +101,7 @@ impl Appends {
 
     /// Sends each partition its batches in one message. They must be checked.
     pub fn send(self) {
-        for (partition, items) in self.partitions.into_values() {
+        for (partition, items) in self.partitions {
             let accepted = items
                 .into_iter()
                 .filter_map(|item| item.checked(&partition));
@@ -111,7 +119,7 @@ impl Appends {
 
     async fn check(mut self, replicas: &Replicas) -> Option<Appends> {
         self = self.check_pending(replicas).await?;
-        let mut items = self.partitions.values().flat_map(|(_, items)| items);
+        let mut items = self.partitions.iter().flat_map(|(_, items)| items);
         if items.any(Item::has_unknown_schema) {
             match replicas.schemas.catch_up().await {
                 Ok(()) => self.repeat_schema_checks(),
@@ -134,11 +142,11 @@ impl Appends {
     }
 
     fn repeat_schema_checks(&mut self) {
-        for (partition, (_, items)) in &mut self.partitions {
+        for (partition, (_, items)) in self.partitions.iter_mut().enumerate() {
             for (place, item) in items.iter_mut().enumerate() {
                 if let Stage::UnknownSchema(batch, _) = &item.stage {
                     item.stage = Stage::Pending(Checked::Valid(batch.clone()));
-                    self.unready.push_back((*partition, place));
+                    self.unready.push_back((partition, place));
                 }
             }
         }
@@ -146,7 +154,7 @@ impl Appends {
 
     /// The producer will send these batches again, so later ones of their partitions must not overtake them.
     fn refuse_undecided(&mut self, refusal: &Refusal) {
-        for (_, items) in self.partitions.values_mut() {
+        for (_, items) in &mut self.partitions {
             let from_first = (items.iter_mut()).skip_while(|item| !item.has_unknown_schema());
             from_first.for_each(|item| item.stage = Stage::Refused(refusal.clone().into()));
         }
