@@ -211,7 +211,18 @@ fn create(
         let (name, value) = name_and_value(config)?;
         new = new.set(name, value);
     }
-    complete(admin.create_topics([&new], &admin_options()))
+    complete(admin.create_topics([&new], &admin_options()))?;
+    // Kafka answers before the leaders serve.
+    let deadline = Instant::now() + TIMEOUT;
+    for partition in 0..partitions {
+        while let Err(error) = admin.inner().fetch_watermarks(topic, partition, TIMEOUT) {
+            if Instant::now() > deadline {
+                return Err(error.into());
+            }
+            thread::sleep(READY_RETRY);
+        }
+    }
+    Ok(())
 }
 
 fn delete(target: &Target, topic: &str) -> Result<(), Failure> {
