@@ -4,6 +4,8 @@
 //! It writes like the broker's log: it appends to a file whose space is allocated in advance. Each
 //! figure comes from several rounds, since other virtual machines on the host make results vary.
 
+mod copying;
+
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -18,7 +20,7 @@ use serde::Serialize;
 use super::report::{CpuCost, Latencies, Percentiles, Rate, lines};
 use crate::error::CliError;
 use crate::output::{Output, Text};
-use klamm_platform::{HUGE_PAGE_BYTES, platform};
+use klamm_platform::platform;
 
 const MIB: usize = 1024 * 1024;
 /// Data written or sent in each round.
@@ -71,7 +73,7 @@ pub struct Disk {
 pub fn run(args: Args) -> Result<(), CliError> {
     let disk = measure_disk(&args.dir)?;
     let (dir, loopback) = (&args.dir, |error| CliError::io("loopback", error));
-    let copying =
+    let receiving =
         |error| CliError::io(format!("copying from loopback to {}", dir.display()), error);
     let sending =
         |error| CliError::io(format!("sending from {} to loopback", dir.display()), error);
@@ -82,9 +84,9 @@ pub fn run(args: Args) -> Result<(), CliError> {
         page_cache: sequential_write(dir, MIB, |_| Ok(())).map_err(failed_in(dir))?,
         loopback: loopback_throughput().map_err(loopback)?,
         loopback_round_trip: loopback_round_trips().map_err(loopback)?,
-        taking_in: socket_to_page_cache(dir).map_err(copying)?,
-        taking_in_directly: socket_to_disk(dir).map_err(copying)?,
-        sending_out: page_cache_to_socket(dir).map_err(sending)?,
+        taking_in: copying::socket_to_page_cache(dir).map_err(receiving)?,
+        taking_in_directly: copying::socket_to_disk(dir).map_err(receiving)?,
+        sending_out: copying::page_cache_to_socket(dir).map_err(sending)?,
     };
     args.output.print(&machine, || text(&machine))
 }
@@ -187,78 +189,6 @@ fn loopback_throughput() -> io::Result<Rate> {
     let rounds = rounds(ClockId::Monotonic, MIB, || sender.write_all(&block))?;
     join(reader)?;
     Ok(Rate::of_rounds(ROUND_BYTES, &rounds))
-}
-
-fn socket_to_page_cache(dir: &Path) -> io::Result<CpuCost> {
-    let mut file = scratch_file(dir, ALL_ROUNDS_BYTES)?;
-    receiving_cost(|received| file.write_all(received))
-}
-
-/// `None` without direct I/O.
-fn socket_to_disk(dir: &Path) -> io::Result<Option<CpuCost>> {
-    let Ok(mut file) =
-        scratch_file_with(dir, ALL_ROUNDS_BYTES, |path| platform().open_direct(path))
-    else {
-        return Ok(None);
-    };
-    let mut memory = Vec::<u8>::with_capacity(2 * HUGE_PAGE_BYTES);
-    let start = memory.as_ptr().align_offset(HUGE_PAGE_BYTES);
-    platform().prefer_huge_pages(&mut memory.spare_capacity_mut()[start..]);
-    let cost = receiving_cost(|received| {
-        memory.resize(start, 0);
-        memory.extend_from_slice(received);
-        file.write_all(&memory[start..])?;
-        file.sync_data()
-    });
-    cost.map(Some)
-}
-
-/// The CPU time for reading bytes from a socket and storing them: a lower limit for a broker.
-fn receiving_cost(mut store: impl FnMut(&[u8]) -> io::Result<()>) -> io::Result<CpuCost> {
-    let (mut sender, mut receiver) = loopback_pair()?;
-    let client = thread::spawn(move || {
-        let block = noise(MIB);
-        (0..ALL_ROUNDS_BYTES / MIB).try_for_each(|_| sender.write_all(&block))
-    });
-    let mut buffer = vec![0; MIB];
-    let rounds = rounds(ClockId::ThreadCPUTime, MIB, || {
-        receiver.read_exact(&mut buffer)?;
-        store(&buffer)
-    })?;
-    join(client)?;
-    Ok(CpuCost::of_rounds(ROUND_BYTES, &rounds))
-}
-
-/// The CPU time for sending cached bytes without looking at them: a lower limit for serving consumers. `None` without
-/// `sendfile`, or if the page cache has no room.
-fn page_cache_to_socket(dir: &Path) -> io::Result<Option<CpuCost>> {
-    let open = |path: &Path| File::options().read(true).write(true).open(path);
-    let mut file = scratch_file_with(dir, ROUND_BYTES, open)?;
-    if !platform().prepare_sending(&file) {
-        return Ok(None);
-    }
-    file.write_all(&noise(MIB).repeat(ROUND_BYTES / MIB))?;
-    let (sender, receiver) = loopback_pair()?;
-    let client = receive_all_rounds(receiver);
-    let send_round = || send_cached(&file, ROUND_BYTES as u64, &sender);
-    match rounds(ClockId::ThreadCPUTime, ROUND_BYTES, send_round) {
-        Ok(rounds) => join(client).map(|()| Some(CpuCost::of_rounds(ROUND_BYTES, &rounds))),
-        Err(error) if error.kind() == io::ErrorKind::WriteZero => Ok(None),
-        Err(error) => Err(error),
-    }
-}
-
-/// Fails with `WriteZero` if the bytes don't stay in the page cache.
-fn send_cached(file: &File, bytes: u64, socket: &TcpStream) -> io::Result<()> {
-    let mut position = 0;
-    while position < bytes {
-        let step = position..bytes.min(position + MIB as u64);
-        match platform().send_cached(file, step, socket.as_fd())? {
-            0 => return Err(io::ErrorKind::WriteZero.into()),
-            sent => position += sent as u64,
-        }
-    }
-    Ok(())
 }
 
 fn receive_all_rounds(mut receiver: TcpStream) -> thread::JoinHandle<io::Result<()>> {
