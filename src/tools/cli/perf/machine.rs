@@ -17,6 +17,7 @@ use std::time::{Duration, Instant};
 use rustix::time::{ClockId, clock_gettime};
 use serde::Serialize;
 
+use self::copying::Preparation;
 use super::report::{CpuCost, Latencies, Percentiles, Rate, lines};
 use crate::error::CliError;
 use crate::output::{Output, Text};
@@ -60,6 +61,11 @@ pub struct Machine {
     pub taking_in_directly: Option<CpuCost>,
     /// CPU time for sending a cached file to a socket, where the broker can use `sendfile`.
     pub sending_out: Option<CpuCost>,
+    /// The same if its checksums are computed first, and if it also has to be read from the disk.
+    pub sending_out_verified: Option<CpuCost>,
+    pub sending_out_from_disk: Option<CpuCost>,
+    /// CPU time for copying from memory to a socket.
+    pub sending_out_from_memory: CpuCost,
 }
 
 /// The results for the disk alone, measured before and after a load.
@@ -77,6 +83,7 @@ pub fn run(args: Args) -> Result<(), CliError> {
         |error| CliError::io(format!("copying from loopback to {}", dir.display()), error);
     let sending =
         |error| CliError::io(format!("sending from {} to loopback", dir.display()), error);
+    let file_to_socket = |preparation| copying::file_to_socket(dir, preparation).map_err(sending);
     let machine = Machine {
         disk_synced_1_mib: disk.synced_1_mib,
         disk_synced_4_mib: disk.synced_4_mib,
@@ -86,7 +93,10 @@ pub fn run(args: Args) -> Result<(), CliError> {
         loopback_round_trip: loopback_round_trips().map_err(loopback)?,
         taking_in: copying::socket_to_page_cache(dir).map_err(receiving)?,
         taking_in_directly: copying::socket_to_disk(dir).map_err(receiving)?,
-        sending_out: copying::page_cache_to_socket(dir).map_err(sending)?,
+        sending_out: file_to_socket(Preparation::None)?,
+        sending_out_verified: file_to_socket(Preparation::Verify)?,
+        sending_out_from_disk: file_to_socket(Preparation::LoadAndVerify)?,
+        sending_out_from_memory: copying::memory_to_socket().map_err(loopback)?,
     };
     args.output.print(&machine, || text(&machine))
 }
@@ -131,6 +141,18 @@ fn text(machine: &Machine) -> Text {
         (
             "from the page cache to loopback TCP",
             if_supported(&machine.sending_out),
+        ),
+        (
+            "the same, with checksums",
+            if_supported(&machine.sending_out_verified),
+        ),
+        (
+            "the same, from the disk",
+            if_supported(&machine.sending_out_from_disk),
+        ),
+        (
+            "from memory to loopback TCP",
+            machine.sending_out_from_memory.line(),
         ),
     ])
 }
