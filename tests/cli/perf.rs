@@ -54,10 +54,13 @@ fn every_load_runs_and_reports_in_json() {
         "paced",
     ]);
     assert!(paced["seconds"].as_f64() >= Some(0.09), "{paced}");
-    let one_batch = "produce --records 100 --rate 500 --warm-up 0 --topic paced";
-    let one_batch = json(&Vec::from_iter(one_batch.split(' ')));
-    let rate = one_batch["records_per_s"].as_u64().unwrap();
-    assert!(rate <= 500, "{one_batch}");
+    for acks in ["all", "0"] {
+        let one_batch =
+            format!("produce --records 100 --rate 500 --warm-up 0 --topic paced --acks {acks}");
+        let one_batch = json(&Vec::from_iter(one_batch.split(' ')));
+        let rate = one_batch["records_per_s"].as_u64().unwrap();
+        assert!(rate <= 500, "{one_batch}");
+    }
     let idle = json(&["connections", "--idle", "20", "--seconds", "1"]);
     assert_eq!(idle["connections"], 20);
     let polling = [

@@ -107,9 +107,9 @@ impl Connection {
         part(total, self.count, self.index)
     }
 
-    /// The time between two requests on this connection, for a rate over all connections.
-    pub fn interval(&self, per_second: f64) -> Duration {
-        Duration::from_secs_f64(self.count as f64 / per_second.max(1e-3))
+    /// The time in which this connection is to send so many records, for a rate over all connections.
+    pub fn time_for(&self, records: u64, per_second: u64) -> Duration {
+        Duration::from_secs_f64(records as f64 * self.count as f64 / per_second as f64)
     }
 }
 

@@ -143,10 +143,6 @@ impl Writing {
             (size > 0).then(|| batches.request(size)).transpose()
         };
         let mut outcome = Outcome::default();
-        if self.acks == Acks::None {
-            without_acks(&mut wire, next)?;
-            return Ok(Outcome { records, ..outcome });
-        }
         // Only the last batch may have fewer records. It is assumed to be answered last; if it isn't, the
         // counts are wrong by one batch at most.
         let mut answered = 0;
@@ -156,16 +152,22 @@ impl Writing {
             outcome.count(size, latency, error_in(&response));
         };
         let in_flight = (load.in_flight)(connection).max(1);
-        match load.rate {
-            None => closed_loop::<produce::Api>(&mut wire, in_flight, next, done)?,
-            Some(rate) => {
-                let interval = connection.interval(rate as f64 / load.batch_records as f64);
-                let end = Instant::now() + connection.interval(rate as f64).mul_f64(records as f64);
-                open_loop::<produce::Api>(&mut wire, interval, in_flight, next, done)?;
-                // A batch is sent at the start of its time. Without the rest of the last one's, the rate would seem higher.
-                thread::sleep(end.saturating_duration_since(Instant::now()));
+        let time_for =
+            |records| (load.rate).map_or(Duration::ZERO, |rate| connection.time_for(records, rate));
+        let (interval, end) = (
+            time_for(load.batch_records),
+            Instant::now() + time_for(records),
+        );
+        match (self.acks, load.rate) {
+            (Acks::None, _) => {
+                without_acks(&mut wire, interval, next)?;
+                outcome.records = records;
             }
+            (_, None) => closed_loop::<produce::Api>(&mut wire, in_flight, next, done)?,
+            (_, Some(_)) => open_loop::<produce::Api>(&mut wire, interval, in_flight, next, done)?,
         }
+        // A batch is sent at the start of its time. Without the rest of the last one's, the rate would seem higher.
+        sleep_until(end);
         Ok(outcome)
     }
 }
@@ -174,9 +176,13 @@ impl Writing {
 /// records from the connection.
 fn without_acks(
     wire: &mut Wire,
+    interval: Duration,
     mut next: impl FnMut() -> Result<Option<produce::Request>, CliError>,
 ) -> Result<metadata::Response, CliError> {
+    let mut due = Instant::now();
     while let Some(request) = next()? {
+        sleep_until(due);
+        due += interval;
         wire.queue::<produce::Api>(&request)?;
         wire.flush()?;
     }
@@ -185,6 +191,10 @@ fn without_acks(
         allow_auto_topic_creation: false,
         ..Default::default()
     })
+}
+
+fn sleep_until(time: Instant) {
+    thread::sleep(time.saturating_duration_since(Instant::now()));
 }
 
 impl Written {
