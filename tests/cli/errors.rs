@@ -31,6 +31,7 @@ fn a_failure_gives_its_reason_in_one_line_and_misuse_exits_with_2() {
         (&["topic", "delete", "missing"], "UNKNOWN_TOPIC"),
         (&["topic", "describe", "missing"], "UNKNOWN_TOPIC"),
         (&["consume", "missing"], "UNKNOWN_TOPIC"),
+        (&["perf", "consume", "--topic", "missing"], "UNKNOWN_TOPIC"),
         (&["consume", "there", "--from", "17"], "17"),
         (&["produce", "there", "no-such-file"], "no-such-file"),
         (&["log", "verify", "no-such-dir"], "no-such-dir"),

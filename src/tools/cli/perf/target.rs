@@ -62,7 +62,16 @@ impl Target {
 
     /// Waits until the requested partitions of an existing topic have leaders.
     pub fn find(&self) -> Result<Topic, CliError> {
-        block_on(async { self.with_leaders(&self.bootstrap.admin().await?).await })
+        block_on(async {
+            let admin = self.bootstrap.admin().await?;
+            // Only a topic that was just created is worth waiting for.
+            match admin.describe_topic(&self.topic).await {
+                Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => {
+                    Err(error.into())
+                }
+                _ => self.with_leaders(&admin).await,
+            }
+        })
     }
 
     async fn with_leaders(&self, admin: &Admin) -> Result<Topic, CliError> {
