@@ -139,7 +139,7 @@ ceilings() {
     row 'from loopback TCP to the page cache, CPU s per GB' "$(figure_after 'to the page cache')"
     row 'from loopback TCP directly to the disk, CPU s per GB' "$(figure_after 'directly to the disk')"
     row 'from the page cache to loopback TCP, CPU s per GB' "$(figure_after 'cache to loopback TCP')"
-    row 'from the page cache to loopback TCP with checksums, CPU s per GB' "$(figure_after 'with checksums')"
+    row 'from the page cache to loopback TCP with checksums, CPU s per GB' "$(figure_after 'same, with checksums')"
     row 'from the disk to loopback TCP with checksums, CPU s per GB' "$(figure_after 'from the disk')"
     row 'from memory to loopback TCP, CPU s per GB' "$(figure_after 'memory to loopback TCP')"
 }

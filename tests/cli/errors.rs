@@ -31,7 +31,8 @@ fn a_failure_gives_its_reason_in_one_line_and_misuse_exits_with_2() {
         (&["topic", "delete", "missing"], "UNKNOWN_TOPIC"),
         (&["topic", "describe", "missing"], "UNKNOWN_TOPIC"),
         (&["consume", "missing"], "UNKNOWN_TOPIC"),
-        (&["perf", "consume", "--topic", "missing"], "UNKNOWN_TOPIC"),
+        (&["perf", "consume", "--topic", "missing"], "check --topic"),
+        (&["perf", "consume", "--topic", "bad name"], "check --topic"),
         (&["consume", "there", "--from", "17"], "17"),
         (&["produce", "there", "no-such-file"], "no-such-file"),
         (&["log", "verify", "no-such-dir"], "no-such-dir"),
@@ -51,6 +52,7 @@ fn a_failure_gives_its_reason_in_one_line_and_misuse_exits_with_2() {
         &["topic", "alter", "there"],
         &["produce", "there", "--key-separator", ""],
         &["perf", "latency", "--acks", "0"],
+        &["perf", "produce", "--records", "10000000000000000000"],
         &["no-such-command"],
     ] {
         let output = broker.run(args);

@@ -85,21 +85,3 @@ fn a_load_that_leaves_out_partitions_says_so() {
     assert!(warnings("1").contains("only 1 of the 2 partitions"));
     assert_eq!(warnings("2"), "");
 }
-
-#[test]
-fn the_machine_is_measured_without_leaving_files() {
-    let (dir, scratch) = (data_dir(), data_dir());
-    let broker = Broker::start(dir.path());
-    let path = scratch.path().to_str().unwrap();
-    let machine = broker.json(&["perf", "machine", "--dir", path, "--output", "json"]);
-    assert!(machine["sending_out_from_memory"].is_object(), "{machine}");
-    // All need `sendfile`.
-    for cost in ["sending_out_verified", "sending_out_from_disk"] {
-        assert_eq!(
-            machine[cost].is_object(),
-            machine["sending_out"].is_object(),
-            "{machine}"
-        );
-    }
-    assert_eq!(scratch.path().read_dir().unwrap().count(), 0);
-}

@@ -1,7 +1,7 @@
 //! `klamm perf latency`: measures the time until a single record is acknowledged.
 
 use super::report::lines;
-use super::writing::{Load, Writing, Written};
+use super::writing::{Load, RECORDS_MAX, Writing, Written};
 use crate::choices::Acks;
 use crate::error::CliError;
 use crate::output::{Text, partitions, thousands};
@@ -19,7 +19,7 @@ const OPEN_LOOP_IN_FLIGHT_MAX: usize = 100_000;
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// Number of records to write
-    #[arg(long, default_value_t = 10_000, value_name = "N")]
+    #[arg(long, default_value_t = 10_000, value_name = "N", value_parser = clap::value_parser!(u64).range(..=RECORDS_MAX))]
     records: u64,
     /// Maximum number of unacknowledged records over all connections
     #[arg(long, default_value_t = 1, value_name = "N", conflicts_with = "rate")]

@@ -147,7 +147,7 @@ fn text(machine: &Machine) -> Text {
             if_supported(&machine.sending_out_verified),
         ),
         (
-            "the same, from the disk",
+            "with checksums, from the disk",
             if_supported(&machine.sending_out_from_disk),
         ),
         (

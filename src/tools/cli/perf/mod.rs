@@ -31,6 +31,8 @@ use super::error::CliError;
 #[derive(Debug, Subcommand)]
 pub enum Command {
     /// Measure this machine's disk, page cache and loopback, without a broker
+    ///
+    /// It writes about 2 GB, in temporary files of up to 400 MB.
     Machine(machine::Args),
     /// Measure write throughput
     Produce(produce::Args),

@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use super::machine::Disk;
 use super::report::{Rate, lines, mb_per_s, rate_row};
-use super::writing::{Load, Writing, Written};
+use super::writing::{Load, RECORDS_MAX, Writing, Written};
 use crate::choices::Compression;
 use crate::error::CliError;
 use crate::output::{Text, thousands};
@@ -15,7 +15,7 @@ const RECORD_OVERHEAD_BYTES: usize = 24;
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// Number of records to write
-    #[arg(long, default_value_t = 1_000_000, value_name = "N")]
+    #[arg(long, default_value_t = 1_000_000, value_name = "N", value_parser = clap::value_parser!(u64).range(..=RECORDS_MAX))]
     records: u64,
     /// Maximum number of records in a batch
     #[arg(long, default_value_t = 1000, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
@@ -32,7 +32,7 @@ pub struct Args {
     /// Maximum number of unacknowledged batches on each connection
     #[arg(long, default_value_t = 8, value_name = "N")]
     in_flight: usize,
-    /// Records per second over all connections [default: as many as the broker acknowledges]
+    /// Records per second over all connections, sent in full batches [default: as many as the broker acknowledges]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     rate: Option<u64>,
     #[command(flatten)]

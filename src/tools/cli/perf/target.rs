@@ -18,7 +18,7 @@ const LEADERS_POLL_INTERVAL: Duration = Duration::from_millis(20);
 pub struct Target {
     #[command(flatten)]
     pub bootstrap: Bootstrap,
-    /// Topic to use; loads that write create it if necessary
+    /// Topic to use; loads that write create it if necessary, and leave random records in it
     #[arg(long, default_value = "klamm-perf", value_name = "NAME")]
     pub topic: String,
     /// Number of partitions to use, and to create the topic with
@@ -64,10 +64,15 @@ impl Target {
     pub fn find(&self) -> Result<Topic, CliError> {
         block_on(async {
             let admin = self.bootstrap.admin().await?;
-            // Only a topic that was just created is worth waiting for.
+            // Unlike a topic that was just created, a missing topic isn't worth waiting for.
+            let missing = [
+                ErrorCode::UnknownTopicOrPartition,
+                ErrorCode::InvalidTopicException,
+            ];
             match admin.describe_topic(&self.topic).await {
-                Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => {
-                    Err(error.into())
+                Err(error) if error.code().is_some_and(|code| missing.contains(&code)) => {
+                    let advice = "check --topic, or fill the topic with `klamm perf produce`";
+                    Err(CliError::failed(format!("{error}: {advice}")))
                 }
                 _ => self.with_leaders(&admin).await,
             }

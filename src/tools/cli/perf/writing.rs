@@ -21,6 +21,8 @@ use crate::output::{Output, counted, per_second};
 use klamm_protocol::{metadata, produce};
 use klamm_record::Codec;
 
+/// At one record a second, more would overflow the clock.
+pub const RECORDS_MAX: u64 = 1_000_000_000_000_000_000;
 /// By default the warm-up writes the number of records divided by this.
 const WARM_UP_DIVISOR: u64 = 20;
 /// Time between two checks whether all records are committed.
@@ -35,7 +37,7 @@ pub struct Writing {
     #[command(flatten)]
     target: Target,
     /// Number of records to write before the measurement [default: a twentieth of --records]
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(..=RECORDS_MAX))]
     warm_up: Option<u64>,
     /// Size of each record's value
     #[arg(long, default_value_t = 100, value_name = "BYTES")]
@@ -43,7 +45,7 @@ pub struct Writing {
     /// The acknowledgement to wait for
     #[arg(long, value_enum, default_value_t = Acks::All)]
     pub acks: Acks,
-    /// Also measure the disk, immediately before and after
+    /// Also measure the disk, immediately before and after; that writes 1.6 GB
     #[arg(long)]
     with_machine: bool,
     /// Directory in which --with-machine writes; choose one on the broker's disk

@@ -1,4 +1,4 @@
-//! The CPU time for moving bytes between a socket and a file, and nothing else: lower limits for a broker.
+//! The CPU time for moving bytes between a socket and a file, and nothing else: lower limits for a broker that works like Klamm.
 
 use std::fs::File;
 use std::hint::black_box;
