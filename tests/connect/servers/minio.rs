@@ -79,7 +79,7 @@ impl Minio {
         self.launch(|| port);
     }
 
-    /// Tries again if the server ends, since the port may be taken.
+    /// Tries again if another test has taken the port.
     fn launch(&mut self, port: impl Fn() -> u16) {
         let (began, log) = (Instant::now(), self.directory.path().join("server.log"));
         loop {
@@ -96,8 +96,11 @@ impl Minio {
             }
             thread::sleep(Duration::from_millis(20));
             let log = fs::read_to_string(&log).unwrap();
-            // That line alone doesn't prove that it listens.
-            if log.contains("API: http://") && TcpStream::connect(("127.0.0.1", self.port)).is_ok()
+            // The server ends if the port was taken before its start. If that happens during its start, it still prints the address.
+            if log.contains("Unable to listen") {
+                self.kill();
+            } else if log.contains("API: http://")
+                && TcpStream::connect(("127.0.0.1", self.port)).is_ok()
             {
                 return;
             }
