@@ -61,8 +61,9 @@ pub struct Machine {
     pub taking_in_directly: Option<CpuCost>,
     /// CPU time for sending a cached file to a socket, where the broker can use `sendfile`.
     pub sending_out: Option<CpuCost>,
-    /// The same if its checksums are computed first, and if it also has to be read from the disk.
+    /// CPU time for computing a cached file's checksums and sending it.
     pub sending_out_verified: Option<CpuCost>,
+    /// CPU time for reading a file from the disk, computing its checksums and sending it.
     pub sending_out_from_disk: Option<CpuCost>,
     /// CPU time for copying from memory to a socket.
     pub sending_out_from_memory: CpuCost,

@@ -107,7 +107,7 @@ impl Connection {
         part(total, self.count, self.index)
     }
 
-    /// The time in which this connection is to send so many records, for a rate over all connections.
+    /// How long this connection takes to send `records`, if all connections together send `per_second`.
     pub fn time_for(&self, records: u64, per_second: u64) -> Duration {
         Duration::from_secs_f64(records as f64 * self.count as f64 / per_second as f64)
     }

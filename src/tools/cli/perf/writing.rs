@@ -21,7 +21,7 @@ use crate::output::{Output, counted, per_second};
 use klamm_protocol::{metadata, produce};
 use klamm_record::Codec;
 
-/// At one record a second, more would overflow the clock.
+/// Keeps the end of a load within the clock's range, even at one record a second.
 pub const RECORDS_MAX: u64 = 1_000_000_000_000_000_000;
 /// By default the warm-up writes the number of records divided by this.
 const WARM_UP_DIVISOR: u64 = 20;
