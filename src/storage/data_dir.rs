@@ -26,6 +26,7 @@
 
 mod checked;
 mod error;
+mod foreign;
 mod identity;
 mod layout;
 mod probe;

@@ -46,6 +46,7 @@ use klamm_model::Incarnation;
 use klamm_remote::Archive;
 use klamm_server::NodeListener;
 use klamm_services::NodeHandle;
+use klamm_storage::data_dir::DataDir;
 use klamm_web::Web;
 
 pub use error::NodeError;
@@ -64,6 +65,7 @@ use membership::{has_other_nodes, leave};
 /// Checks what a start checks of a valid config before it opens the data directory, and logs the same warnings. It also
 /// tries the bucket, without which a broker would start.
 pub fn check(config: &Config) -> Result<(), NodeError> {
+    DataDir::check_not_foreign(&config.node.data_dir)?;
     security::authentication(config)?;
     certificate::check(config)?;
     broker_settings::broker_defaults(config).map_err(NodeError::Defaults)?;

@@ -68,6 +68,7 @@ impl Node {
         versions: Versions,
         services: Services,
     ) -> Result<Node, NodeError> {
+        DataDir::check_not_foreign(&config.node.data_dir)?;
         let guard = AccidentGuard::new(&config);
         guard.check_earlier_runs()?;
         tokio::select! {

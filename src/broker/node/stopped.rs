@@ -65,6 +65,7 @@ impl StoppedNode {
     /// Fails if the node runs, or has never joined a cluster.
     pub fn open(config: Config) -> Result<StoppedNode, NodeError> {
         let path = &config.node.data_dir;
+        DataDir::check_not_foreign(path)?;
         if !DataDir::is_claimed(&RealFs, path) {
             let reason = format!(
                 "{} isn't the data directory of a node: name its config with --config",

@@ -18,6 +18,18 @@ pub enum DataDirError {
         .0.display()
     )]
     InUse(PathBuf),
+    /// The directory has the data of another kind of broker.
+    #[error(
+        "{} has the data of {owner}, which Klamm can't read and hasn't changed. Give Klamm an empty directory or volume \
+         elsewhere, and copy the topics from the running cluster with `klamm mirror` (docs/guides/move-from-kafka.md)",
+        dir.display()
+    )]
+    Foreign {
+        /// The other broker's data directory.
+        dir: PathBuf,
+        /// The name of that broker.
+        owner: &'static str,
+    },
     /// A file operation failed.
     #[error("can't {operation} {}: {source}", file.display())]
     Storage {
