@@ -379,16 +379,18 @@ fn validate_advertised(key: &str, text: &str) -> Result<(), ConfigError> {
     )
 }
 
-/// Both sizes must hold the largest record batch.
+/// Both sizes must hold a record batch of the usual size. As in Kafka, `log.message_max_bytes` may exceed them.
 fn validate_sizes(
     name: &str,
     frame_bytes_max: usize,
     in_flight_bytes_max: usize,
     log: &Log,
 ) -> Result<(), ConfigError> {
-    let min = log.message_max_bytes.saturating_add(FRAME_OVERHEAD_BYTES);
-    let rule =
-        format!("must be at least {min}, which is log.message_max_bytes + {FRAME_OVERHEAD_BYTES}");
+    let usual_bytes = log.message_max_bytes.min(Log::default().message_max_bytes);
+    let min = usual_bytes + FRAME_OVERHEAD_BYTES;
+    let rule = format!(
+        "must be at least {min}, to hold a batch of {usual_bytes} bytes (log.message_max_bytes)"
+    );
     let check = |key: &str, bytes: usize, max: usize| {
         let key = Key(format!("listeners.{name}.{key}"), bytes);
         key.require(|it| it >= min, &rule).and(key.at_most(max))

@@ -18,6 +18,8 @@ const INDEX_INTERVAL_BYTES_MAX: u64 = i32::MAX as u64;
 const SEGMENT_MS_MAX: u64 = i64::MAX as u64;
 /// The header of a record batch has 61 bytes, so less can't hold a record.
 const MESSAGE_BYTES_MIN: usize = 128;
+/// As a topic's setting it is a signed 32-bit number.
+const MESSAGE_BYTES_MAX: usize = i32::MAX as usize;
 const TAIL_CACHE_BYTES_MIN: usize = 1024 * 1024;
 const SYNC_THREADS_MAX: usize = 1024;
 const JOURNAL_MIN_LOGS_MAX: usize = 256;
@@ -90,11 +92,7 @@ pub enum FlushPolicy {
 
 pub(super) fn validate(log: &Log) -> Result<(), ConfigError> {
     key!(log.segment_bytes).between(SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX)?;
-    key!(log.message_max_bytes).at_least(MESSAGE_BYTES_MIN)?;
-    key!(log.message_max_bytes).require(
-        |it| it as u64 <= log.segment_bytes,
-        format!("can't be above log.segment_bytes ({})", log.segment_bytes),
-    )?;
+    key!(log.message_max_bytes).between(MESSAGE_BYTES_MIN, MESSAGE_BYTES_MAX)?;
     key!(log.segment_ms).between(1, SEGMENT_MS_MAX)?;
     key!(log.retention_ms).positive_or_unlimited()?;
     key!(log.retention_bytes).positive_or_unlimited()?;

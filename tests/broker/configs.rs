@@ -100,9 +100,8 @@ fn a_topic_keeps_what_tools_set_although_it_has_no_effect() {
     assert_eq!(value("flush.messages"), "7");
     assert_eq!(value("flush.ms"), i64::MAX.to_string());
 
-    let (code, message) = alter(&mut wire, topic, "max.message.bytes", Some("2147483647"));
-    assert_eq!(code, ErrorCode::InvalidConfig);
-    assert!(message.contains(".frame_bytes_max"), "{message}");
+    let largest = Some("2147483647");
+    assert_eq!(alter(&mut wire, topic, "max.message.bytes", largest), done);
     let (code, _) = alter(&mut wire, topic, "remote.storage.enable", Some("true"));
     assert_eq!(code, ErrorCode::InvalidConfig);
 }

@@ -115,9 +115,9 @@ pub struct Coordinators {
 pub struct ApiSettings {
     /// `topics.auto_create_topics_enable`.
     pub auto_create_topics: bool,
-    /// The maximum size of a batch that fits in a frame to followers and consumers. Topics can't exceed it.
+    /// The maximum size of a batch that fits in a frame to followers and consumers. A topic's limit may be higher.
     pub batch_bytes_max: usize,
-    /// The default of the topics' `max.message.bytes`: `log.message_max_bytes`.
+    /// The default of the topics' `max.message.bytes`: `log.message_max_bytes`, up to `batch_bytes_max`.
     pub message_max_bytes: usize,
     /// From the config file. [`Replicas::defaults`] adds the dynamic configs.
     pub defaults: BrokerDefaults,

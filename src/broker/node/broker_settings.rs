@@ -386,21 +386,11 @@ pub fn warn_of_overrides(configs: &BrokerDefaults) {
     }
 }
 
-/// The maximum size of a record batch that fits in the frames of all listeners, and the config key that causes the
-/// limit.
-pub fn largest_batch(config: &Config) -> (usize, &'static str) {
+/// The maximum size of a record batch that fits in the frames of all listeners. A topic's `max.message.bytes` may be higher.
+pub fn largest_batch(config: &Config) -> usize {
     let listeners = &config.listeners;
-    let for_clients = listeners
-        .for_clients()
-        .map(|(name, it)| (name, it.frame_bytes_max));
-    let peer = ("peer", listeners.peer.frame_bytes_max);
-    let frames = for_clients.chain(config.cluster.is_configured().then_some(peer));
-    // Among equal limits, messages name that of Kafka's clients.
-    match frames.min_by_key(|(name, bytes_max)| (*bytes_max, *name != KAFKA_LISTENER)) {
-        Some((name, bytes_max)) => {
-            let key = format!("listeners.{name}.frame_bytes_max");
-            (bytes_max - FRAME_OVERHEAD_BYTES, key.leak())
-        }
-        None => (usize::MAX, ""),
-    }
+    let for_clients = (listeners.for_clients()).map(|(_, listener)| listener.frame_bytes_max);
+    let for_peers = (config.cluster.is_configured()).then_some(listeners.peer.frame_bytes_max);
+    let smallest = for_clients.chain(for_peers).min();
+    smallest.map_or(usize::MAX, |bytes| bytes - FRAME_OVERHEAD_BYTES)
 }

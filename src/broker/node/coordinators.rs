@@ -71,7 +71,7 @@ pub fn start_coordinators(
         peers,
         registry: resources.registry.clone(),
         mailbox_capacity: resources.settings.mailbox_capacity,
-        batch_bytes_max: largest_batch(config).0,
+        batch_bytes_max: largest_batch(config),
     });
     let settings = host.settings(
         Kind::ShareCoordinator,

@@ -64,8 +64,8 @@ fn direct_io(config: &Config) -> DirectIo {
 pub fn api_settings(config: &Config, defaults: BrokerDefaults) -> ApiSettings {
     ApiSettings {
         auto_create_topics: config.topics.auto_create_topics_enable,
-        batch_bytes_max: largest_batch(config).0,
-        message_max_bytes: config.log.message_max_bytes,
+        batch_bytes_max: largest_batch(config),
+        message_max_bytes: config.log.message_max_bytes.min(largest_batch(config)),
         defaults,
         kafka_listeners: (kafka_listeners(config))
             .map(|(section, name, _)| (section.to_owned(), name))
@@ -77,7 +77,6 @@ pub fn api_settings(config: &Config, defaults: BrokerDefaults) -> ApiSettings {
 
 /// The settings by which the controller decides on changes.
 pub fn change_settings(config: &Config, defaults: BrokerDefaults) -> ChangeSettings {
-    let (message_bytes_max, message_bytes_max_key) = largest_batch(config);
     ChangeSettings {
         new_topics: NewTopicDefaults {
             partitions: config.topics.num_partitions,
@@ -86,8 +85,6 @@ pub fn change_settings(config: &Config, defaults: BrokerDefaults) -> ChangeSetti
         defaults,
         limits: MetadataLimits {
             partitions_per_cluster_max: partitions_max(config),
-            message_bytes_max,
-            message_bytes_max_key,
             group_session_ms_min: config.groups.min_session_timeout_ms,
             group_session_ms_max: config.groups.max_session_timeout_ms,
             ..MetadataLimits::default()

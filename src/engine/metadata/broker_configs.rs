@@ -9,7 +9,7 @@ use super::broker_catalogue::{BALANCE_MODE, CORDONED_LOG_DIRS, DEFAULT_REPLICATI
 use super::config_catalogue::MIN_INSYNC_REPLICAS;
 use super::group_configs::is_newer_group_config;
 use super::sweep::Sweep;
-use super::topic_config::{check_lags, check_message_bytes, check_one};
+use super::topic_config::{check_lags, check_one};
 use super::{
     BrokerDefaults, ConfigEntry, ConfigKey, ConfigKind, ConfigOrigin, MetadataCommand,
     MetadataImage, MetadataLimits, Refusal,
@@ -150,7 +150,6 @@ fn check(
         Some(_) if CLUSTER_WIDE.contains(&name) || is_newer_group_config(name) => {
             only_for("all brokers together")
         }
-        _ if name == "message.max.bytes" => check_message_bytes(name, value, limits),
         _ => Ok(()),
     }
 }

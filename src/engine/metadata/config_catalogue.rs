@@ -338,7 +338,7 @@ pub static TOPIC_CONFIG_KEYS: &[ConfigKey] = &[
         default: "-1",
         broker_synonym: "log.retention.bytes",
         doc: "The size of a partition above which its oldest segments are deleted; -1 means no limit.",
-        valid: Valid::AtLeast(-1),
+        valid: Valid::AtLeast(i64::MIN),
     },
     ConfigKey {
         name: "retention.ms",

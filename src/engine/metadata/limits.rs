@@ -13,10 +13,6 @@ pub struct MetadataLimits {
     pub topics_max: usize,
     /// Bytes of one config value. Same as in Kafka's controller.
     pub config_value_bytes_max: usize,
-    /// The largest `max.message.bytes` of a topic. A larger batch can't be sent to all nodes.
-    pub message_bytes_max: usize,
-    /// The key in the broker's config file that sets `message_bytes_max`.
-    pub message_bytes_max_key: &'static str,
     /// Groups with configs of their own.
     pub configured_groups_max: usize,
     /// The shortest session timeout in a group's configs.
@@ -48,8 +44,6 @@ impl Default for MetadataLimits {
             partitions_per_cluster_max: 1_000_000,
             topics_max: 200_000,
             config_value_bytes_max: 32_767,
-            message_bytes_max: usize::MAX,
-            message_bytes_max_key: "",
             configured_groups_max: 10_000,
             group_session_ms_min: 1,
             group_session_ms_max: i32::MAX,

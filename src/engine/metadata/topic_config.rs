@@ -12,7 +12,7 @@ use super::schema_configs::{is_schema_config, schema_rules};
 use super::share_catalogue::is_queue_config;
 use super::share_config::delay_ms_max;
 use super::throttles::ThrottledReplicas;
-use super::valid_value::{invalid, list_items};
+use super::valid_value::list_items;
 use super::{
     BrokerDefaults, ConfigEntry, ConfigKey, ConfigOrigin, MetadataLimits, Refusal,
     TOPIC_CONFIG_KEYS, TierConfig, Topic,
@@ -304,9 +304,6 @@ pub(super) fn check_altered(
         .filter(|(name, value)| now.get(*name) != Some(*value));
     for (name, value) in new {
         check_one(name, value, ConfigKey::find, limits)?;
-        if name == MAX_MESSAGE_BYTES {
-            check_message_bytes(name, value, limits)?;
-        }
     }
     check_lags(wanted, &BrokerDefaults::default())
 }
@@ -327,24 +324,6 @@ pub(super) fn check_one(
         return Err(Refusal::new(ErrorCode::InvalidConfig, message));
     }
     key.check(value)
-}
-
-/// A topic must not accept batches that are too large for any request.
-pub(super) fn check_message_bytes(
-    name: &str,
-    value: &str,
-    limits: &MetadataLimits,
-) -> Result<(), Refusal> {
-    let (max, key) = (limits.message_bytes_max, limits.message_bytes_max_key);
-    if value.trim().parse().is_ok_and(|bytes: usize| bytes <= max) {
-        return Ok(());
-    }
-    let why = format!(
-        "Value must be no more than {max}, the largest batch that fits in a request: {key} in the broker's config \
-         file sets the limit"
-    );
-    let message = invalid(name, value, &why);
-    Err(Refusal::new(ErrorCode::InvalidConfig, message))
 }
 
 /// The minimum compaction lag must not exceed the maximum.

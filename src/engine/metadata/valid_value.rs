@@ -105,7 +105,7 @@ impl Valid {
     }
 }
 
-pub(super) fn invalid(name: &str, value: &str, why: &str) -> String {
+fn invalid(name: &str, value: &str, why: &str) -> String {
     format!("Invalid value {value} for configuration {name}: {why}")
 }
 

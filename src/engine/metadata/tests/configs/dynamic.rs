@@ -24,7 +24,6 @@ fn apply(image: &mut MetadataImage, change: Change) -> Result<(), ErrorCode> {
         },
         defaults: from_file(),
         limits: MetadataLimits {
-            message_bytes_max: 2_000_000,
             configured_groups_max: 2,
             group_session_ms_min: 6_000,
             ..Default::default()
@@ -128,7 +127,7 @@ fn defaults_that_could_not_work_are_refused() {
         ("min.insync.replicas", "2", ErrorCode::InvalidRequest),
         ("log.retention.ms", "1", ErrorCode::InvalidRequest),
         ("log.cleanup.policy", "compact", ErrorCode::InvalidRequest),
-        ("message.max.bytes", "2000001", ErrorCode::InvalidConfig),
+        ("message.max.bytes", "2147483648", ErrorCode::InvalidConfig),
         (
             "log.cleaner.max.compaction.lag.ms",
             "4",

@@ -140,53 +140,17 @@ fn all_of_kafkas_topic_configs_are_taken_and_described() {
 }
 
 #[test]
-fn a_topic_takes_no_larger_messages_than_requests_can_carry() {
-    let limits = MetadataLimits {
-        message_bytes_max: 2_000,
-        message_bytes_max_key: "listeners.kafka.frame_bytes_max",
-        ..MetadataLimits::default()
-    };
-    let at_limit = set(&[("max.message.bytes", "2000")]);
-    assert_eq!(check_settings(&at_limit, &limits), Ok(()));
-    let above = set(&[("max.message.bytes", "2001")]);
-    let refusal = check_settings(&above, &limits).unwrap_err();
-    assert_eq!(refusal.code, E::InvalidConfig);
-    for part in [
-        "max.message.bytes",
-        "2001",
-        "2000",
-        "listeners.kafka.frame_bytes_max",
-    ] {
-        assert!(refusal.message.contains(part), "{refusal}");
-    }
-
-    // One that an earlier build has created goes on as it is, and its other settings can be changed.
-    let mut image = image(&[create("t", 1, &[&[1]])]);
-    image.replay(&MetadataCommand::SetTopicConfigs {
-        id: topic_id(1),
-        set: above.clone(),
-        removed: BTreeSet::new(),
-    });
-    let defaults = BrokerDefaults::default();
-    let configs = &image.topic(topic_id(1)).unwrap().configs;
+fn the_extreme_sizes_that_kafka_accepts_are_accepted() {
+    let extremes = set(&[
+        ("max.message.bytes", "2147483647"),
+        ("retention.bytes", "-2"),
+    ]);
     assert_eq!(
-        TopicConfig::resolve(configs, &defaults).max_message_bytes,
-        2_001
+        check_settings(&extremes, &MetadataLimits::default()),
+        Ok(())
     );
-    let alter = |name: &str, value: &str| {
-        let changes = TopicConfigChanges {
-            topic: "t".into(),
-            changes: vec![(name.into(), ConfigChange::Set(value.into()))],
-        };
-        let decided = alter_topic_configs(&image, &changes, &defaults, &limits);
-        decided.map_err(|refusal| refusal.code)
-    };
-    assert_eq!(
-        alter("retention.ms", "5").map(|commands| commands.len()),
-        Ok(1)
-    );
-    assert_eq!(alter("max.message.bytes", "2001"), Ok(vec![]));
-    assert_eq!(alter("max.message.bytes", "2002"), Err(E::InvalidConfig));
+    let config = TopicConfig::resolve(&extremes, &BrokerDefaults::default());
+    assert_eq!(config.retention_bytes, None);
 }
 
 #[test]
