@@ -17,6 +17,7 @@ use crate::{ApiContext, Session};
 use klamm_engine::metadata::internal_topics::is_coordinator_topic;
 use klamm_engine::metadata::{MetadataImage, Topic};
 use klamm_model::{BrokerId, ErrorCode, Operation, Resource, TopicId};
+use klamm_protocol::Encoding;
 use klamm_protocol::metadata::{
     MetadataRequestTopic, MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
     Request, Response,
@@ -48,9 +49,11 @@ pub async fn answer(context: &ApiContext, mut request: Request, session: &Sessio
         None => {
             let may_describe =
                 |name: &str| session.allows(Operation::Describe, Resource::topic(name));
-            let shown = image
-                .topics()
-                .filter(|topic| may_describe(topic.name.as_str()));
+            // librdkafka matches its patterns against this list, and would subscribe to topics that it may not read.
+            let is_kafka = session.listener.encoding == Encoding::Kafka;
+            let shown = image.topics().filter(|topic| {
+                may_describe(topic.name.as_str()) && !(is_kafka && is_private_topic(topic))
+            });
             shown.map(|topic| describe(&image, &lost, topic)).collect()
         }
         Some(requested) => {

@@ -44,7 +44,9 @@ pub(super) fn resolve(draft: &mut Draft, moment: Moment<'_>) {
         let compiled = compile(&regex).ok();
         let is_meant = |name: &str| compiled.as_ref().is_some_and(|regex| regex.is_match(name));
         let names = moment.image.topics().map(|topic| &topic.name);
-        let names = names.filter(|name| is_meant(name.as_str()));
+        let names = names.filter(|name| {
+            is_meant(name.as_str()) && !moment.image.is_private_topic(name.as_str())
+        });
         let mut topics: BTreeSet<Arc<str>> = names.map(|name| name.clone().into()).collect_set();
         retain_visible(&mut topics, &regex, draft.state(), moment);
         let known = draft.state().regexes().get(&regex);
