@@ -25,6 +25,7 @@ mod internal_topics;
 mod locks;
 mod mirror;
 mod offset;
+mod pinning;
 mod plural;
 mod principal;
 pub mod queue;
@@ -60,6 +61,7 @@ pub use internal_topics::{
 pub use locks::{lock, read_lock, write_lock};
 pub use mirror::{MIRROR_CUT_OVER_CONFIG, MIRROR_SOURCE_CONFIG};
 pub use offset::{Offset, TimestampedOffset};
+pub use pinning::Pinning;
 pub use plural::plural;
 pub use principal::{Caller, Principal};
 pub use quota::{QUOTA_NAME_BYTES_MAX, QUOTA_UNLIMITED, QuotaEntity, QuotaKind, quota_value};

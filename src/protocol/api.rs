@@ -335,7 +335,7 @@ apis! {
         needs Cluster(Alter);
     IncrementalAlterConfigs = 44, incremental_alter_configs, message_pack 0..=0, kafka 0..=1, advertised from 0, flexible from 1,
         needs Rules("AlterConfigs on the Topic or Group, otherwise on the Cluster");
-    AlterPartitionReassignments = 45, alter_partition_reassignments, message_pack 0..=0, kafka 0..=1, advertised from 0, flexible from 0,
+    AlterPartitionReassignments = 45, alter_partition_reassignments, message_pack 0..=1, kafka 0..=1, advertised from 0, flexible from 0,
         needs Cluster(Alter);
     ListPartitionReassignments = 46, list_partition_reassignments, message_pack 0..=0, kafka 0..=0, advertised from 0, flexible from 0,
         needs Cluster(Describe);

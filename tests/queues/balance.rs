@@ -35,12 +35,18 @@ async fn a_leader_stays_while_a_record_is_locked_and_others_can_move() {
         let sent = producer.send(ProducerRecord::to(name).value(&value)).await;
         sent.unwrap().await.unwrap();
     }
+    let plan = || run(&bootstrap, "cluster balance --dry-run").unwrap_or_default();
+    eventually_async("explicit assignments stay", || {
+        plan().contains("are pinned")
+    })
+    .await;
+    assert!(!plan().contains("a-0"));
+    run(&bootstrap, "topic reassign release --all").unwrap();
     run(
         &bootstrap,
         "config set --group workers share.auto.offset.reset=earliest",
     )
     .unwrap();
-    let plan = || run(&bootstrap, "cluster balance --dry-run").unwrap_or_default();
 
     let mut member = client.queue_consumer(GROUP, &[TOPIC]).await.unwrap();
     let records = member.receive(1, WAIT_MAX).await.unwrap();

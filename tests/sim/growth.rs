@@ -144,6 +144,7 @@ impl World {
             partition: 0,
         };
         let _ = self.metadata.decide(&Change::ReassignPartitions {
+            pinning: Default::default(),
             factor: ReplicationFactor::Stays,
             partitions: vec![Reassignment {
                 partition,

@@ -17,7 +17,7 @@ use klamm_engine::balance::{BalanceSettings, Balancer, Cancellation, LoadReport,
 use klamm_engine::metadata::MetadataImage;
 use klamm_engine::metadata::change::{Change, Intent};
 use klamm_engine::metadata::reassign::ReplicationFactor;
-use klamm_model::{BrokerId, Collect, PartitionId, SHARE_STATE_TOPIC, Uptime, plural};
+use klamm_model::{BrokerId, Collect, PartitionId, Pinning, SHARE_STATE_TOPIC, Uptime, plural};
 use klamm_protocol::peer::Kind;
 use klamm_raft::Leadership;
 
@@ -200,6 +200,7 @@ impl Balancing {
             return;
         }
         let change = Change::ReassignPartitions {
+            pinning: Pinning::Keep,
             factor: ReplicationFactor::Stays,
             partitions: cancellations
                 .iter()

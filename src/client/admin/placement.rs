@@ -2,7 +2,7 @@
 
 use super::{Admin, CHANGE_TIMEOUT, check_cluster, check_partition, millis};
 use crate::ClientError;
-use klamm_model::{BrokerId, ErrorCode};
+use klamm_model::{BrokerId, ErrorCode, Pinning};
 use klamm_protocol::elect_leaders::{ELECTION_PREFERRED, ELECTION_UNCLEAN};
 use klamm_protocol::{
     alter_partition_reassignments, choose_leader, elect_leaders, list_partition_reassignments,
@@ -132,8 +132,24 @@ impl Admin {
         &self,
         targets: &[PartitionTarget],
     ) -> Result<Vec<PartitionOutcome>, ClientError> {
+        self.reassign_partitions_with(targets, Pinning::Keep).await
+    }
+
+    /// Like [`Admin::reassign_partitions`], and also pins the partitions or releases them. A controller of a release before 0.5.0
+    /// knows no pins, and only moves the partitions.
+    pub async fn reassign_partitions_with(
+        &self,
+        targets: &[PartitionTarget],
+        pinning: Pinning,
+    ) -> Result<Vec<PartitionOutcome>, ClientError> {
         use alter_partition_reassignments::{
-            Api, ReassignablePartition, ReassignableTopic, Request,
+            Api, ReassignablePartition, ReassignableTopic, Request, VERSION_OF_PINNING,
+        };
+        let connection = self.client.controller_or_any().await?;
+        let pinning = match (connection.require::<Api>(VERSION_OF_PINNING), pinning) {
+            (Ok(()), _) => pinning,
+            (Err(unsupported), Pinning::Release) => return Err(unsupported),
+            (Err(_), _) => Pinning::Keep,
         };
         let parts = targets.iter().map(|target| {
             let part = ReassignablePartition {
@@ -148,9 +164,10 @@ impl Admin {
             topics: topics
                 .map(|(name, partitions)| ReassignableTopic { name, partitions })
                 .collect(),
+            pinning,
             ..Default::default()
         };
-        let response = self.change::<Api>(&request).await?;
+        let response = connection.call::<Api>(&request, CHANGE_TIMEOUT).await?;
         let (code, message) = (response.error_code, response.error_message);
         check_cluster("AlterPartitionReassignments", code, message)?;
         let mut outcomes = Vec::new();

@@ -74,7 +74,7 @@ impl Node {
 pub(super) enum Freedom {
     /// It has no leader.
     Nothing,
-    /// Only replicas on dead brokers: it is moving, lacks a replica in the ISR, or has just moved.
+    /// Only replicas on dead brokers: it is pinned or moving, lacks a replica in the ISR, or has just moved.
     Repair,
     Leader,
     Replicas,
@@ -275,7 +275,7 @@ fn freedom(partition: &Partition, rest: Option<Rest>, now: Uptime) -> Freedom {
     let is_settled = !partition.is_reassigning() && partition.isr.len() == partition.replicas.len();
     match rest {
         _ if partition.leader == BrokerId::NONE => Freedom::Nothing,
-        _ if !is_settled => Freedom::Repair,
+        _ if !is_settled || partition.is_pinned => Freedom::Repair,
         Some(rest) if now < rest.leader_until => Freedom::Repair,
         Some(rest) if now < rest.replicas_until => Freedom::Leader,
         _ => Freedom::Replicas,

@@ -24,7 +24,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::metadata::change::Change;
 use crate::metadata::reassign::{Reassignment, ReplicationFactor};
 use crate::metadata::{BrokerList, MetadataImage, Partition, TopicDelta};
-use klamm_model::{BrokerId, Collect, PartitionId, Uptime};
+use klamm_model::{BrokerId, Collect, PartitionId, Pinning, Uptime};
 
 pub use cancellation::Cancellation;
 use loads::Loads;
@@ -302,6 +302,7 @@ impl Balancer {
             })
         };
         Change::ReassignPartitions {
+            pinning: Pinning::Keep,
             factor: ReplicationFactor::Stays,
             partitions: moves.iter().filter_map(reassignment).collect(),
         }
@@ -315,8 +316,11 @@ fn is_still_possible(planned: &Move, image: &MetadataImage) -> bool {
         Reason::Dead(broker) => !image.is_active(broker),
         _ => true,
     };
+    let may_move = |partition: &Partition| {
+        partition.target_replicas() == planned.from
+            && (!partition.is_pinned || matches!(planned.reason, Reason::Dead(_)))
+    };
     is_needed
-        && (image.partition(planned.partition))
-            .is_some_and(|it| it.target_replicas() == planned.from)
+        && image.partition(planned.partition).is_some_and(may_move)
         && added.all(|id| image.is_fit(*id) && !image.is_cordoned(*id))
 }

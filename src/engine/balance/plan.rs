@@ -130,8 +130,8 @@ impl fmt::Display for Hindrance {
             ),
             Hindrance::Unsettled(broker, count) => write!(
                 f,
-                "broker {broker} has {} that moved within the last hour, or can't move while out \
-                 of sync",
+                "broker {broker} has {} that moved within the last hour, are out of sync, or are \
+                 pinned (`klamm topic reassign release`)",
                 plural(*count, "partition")
             ),
             Hindrance::NoUsefulMove => f.write_str(
@@ -160,7 +160,7 @@ impl fmt::Display for Obstacle {
             ),
             Obstacle::FullDisk(broker) => write!(
                 f,
-                "the disk of broker {broker} stays fuller than cluster.balance_disk_percent_max: no other broker has room, or its partitions can't move now"
+                "the disk of broker {broker} stays fuller than cluster.balance_disk_percent_max: no other broker has room, or its partitions are pinned or can't move now"
             ),
             Obstacle::Uneven(measure, why) => write!(f, "the {measure} stays uneven: {why}"),
         }

@@ -192,6 +192,43 @@ impl Cluster {
     }
 }
 
+#[test]
+fn pinned_partitions_move_only_from_dead_brokers_or_after_their_release() {
+    let pin_all = |cluster: &mut Cluster, is_pinned| {
+        for partition in 0..12 {
+            let change = PartitionChange {
+                is_pinned: Some(is_pinned),
+                ..PartitionChange::default()
+            };
+            cluster.change(
+                PartitionId {
+                    topic_id: TOPIC,
+                    partition,
+                },
+                change,
+            );
+        }
+    };
+    let mut cluster = Cluster::on_first_three(5, 12, 100 * MIB, MIB);
+    pin_all(&mut cluster, true);
+    let (moves, plan) = cluster.settle();
+    assert_eq!(moves, []);
+    assert!(plan.obstacles[0].to_string().contains("are pinned"));
+
+    cluster.fence(3);
+    cluster.plan_after(SETTINGS.dead_after_ms - SETTINGS.interval_ms);
+    let (moves, _) = cluster.settle();
+    let is_repair = |planned: &Move| planned.reason == Reason::Dead(BrokerId(3));
+    assert!(
+        moves.len() == 12 && moves.iter().all(is_repair),
+        "{moves:?}"
+    );
+    assert_eq!(cluster.plan_after(REPLICAS_REST_MS).moves, []);
+
+    pin_all(&mut cluster, false);
+    assert_ne!(cluster.settle().0, []);
+}
+
 fn amounts(plan: &Plan, measure: Measure) -> Vec<u64> {
     plan.brokers.iter().map(|it| it.of(measure)).collect()
 }
@@ -313,6 +350,7 @@ fn repairs_wait_for_each_other_but_not_for_the_moves_of_an_operator() {
             &cluster.image,
             asked,
             ReplicationFactor::Stays,
+            Pinning::Keep,
             &Default::default(),
         );
         commands

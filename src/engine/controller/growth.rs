@@ -8,7 +8,7 @@ use crate::metadata::placement::Placement;
 use crate::metadata::reassign::{Reassignment, ReplicationFactor};
 use crate::metadata::voters::{MetadataReplica, QuorumStatus};
 use crate::metadata::{MetadataImage, Topic, VERSION_OF_VOTER_CHANGES};
-use klamm_model::{Collect, TopicPartition};
+use klamm_model::{Collect, Pinning, TopicPartition};
 
 const MIN_IN_SYNC: &str = "min.insync.replicas";
 
@@ -128,6 +128,7 @@ fn replicate(
         replicas: Some(placement.extend(partition.replicas.to_vec(), factor)),
     });
     let reassign = Change::ReassignPartitions {
+        pinning: Pinning::Keep,
         factor: ReplicationFactor::MayChange,
         partitions: reassignments.collect(),
     };

@@ -50,7 +50,7 @@ use super::{
 };
 use crate::health::Cause;
 use klamm_model::{
-    Acl, AclFilter, BrokerId, DirectoryId, LeaderEpoch, PartitionId, RoleChange, TokenKey,
+    Acl, AclFilter, BrokerId, DirectoryId, LeaderEpoch, PartitionId, Pinning, RoleChange, TokenKey,
     TopicPartition,
 };
 
@@ -123,6 +123,9 @@ pub enum Change {
     ReassignPartitions {
         /// The request's `allow_replication_factor_change` (KIP-860).
         factor: ReplicationFactor,
+        /// Whether the balancer may move the partitions afterwards. Releases before 0.5.0 ignore it.
+        #[serde(default, skip_serializing_if = "Pinning::keeps")]
+        pinning: Pinning,
         /// Each partition is decided separately.
         partitions: Vec<Reassignment>,
     },
@@ -479,8 +482,13 @@ impl Change {
                 let elect = |name| elect_leader(image, *election, name, defaults);
                 partitions.iter().map(elect).collect()
             }
-            Change::ReassignPartitions { factor, partitions } => {
-                let reassign = |asked| reassign_partition(image, asked, *factor, defaults);
+            Change::ReassignPartitions {
+                factor,
+                pinning,
+                partitions,
+            } => {
+                let reassign =
+                    |asked| reassign_partition(image, asked, *factor, *pinning, defaults);
                 partitions.iter().map(reassign).collect()
             }
             Change::AlterPartitions {

@@ -8,11 +8,12 @@
 //! - A node that reads an unknown command stops. It never skips the command, because its image would silently diverge
 //!   from those of the other nodes.
 //!
-//! Three fields are exempt. Older builds ignore them, and nothing else in replay depends on them:
+//! Four fields are exempt. Older builds ignore them, and nothing else in replay depends on them:
 //!
 //! - `metadata_version_max` of a registration, on which the agreement itself depends. A broker reports it again to each
 //!   new active controller.
 //! - A partition's `outage`, since an election must not wait for an upgrade.
+//! - A partition's `is_pinned`, since explicit assignments must keep working during an upgrade.
 //! - A broker's `slowness`, since a slow disk must not rule out a downgrade.
 //!
 //! A field that is added later has `#[serde(default)]`, so that older logs can still be read. It isn't written while it
@@ -434,4 +435,7 @@ pub struct PartitionChange {
     /// Ignored by builds before version 14.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outage: Option<Outage>,
+    /// Ignored by builds before version 17.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub is_pinned: Option<bool>,
 }

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::change::Decided;
-use super::create_topics::{check_counts, check_new_partition, decide_in_turn};
+use super::create_topics::{check_counts, check_new_partition, decide_in_turn, pin_new_partitions};
 use super::placement::Placement;
 use super::{MetadataCommand, MetadataImage, MetadataLimits, Refusal, Topic};
 use klamm_model::{BrokerId, ErrorCode};
@@ -55,11 +55,15 @@ fn add_partitions(
         Some(assignments) => assigned(image, topic, assignments, additional)?,
         None => Placement::new(image, Some(topic)).place(additional, topic.replication_factor())?,
     };
-    Ok(vec![MetadataCommand::AddPartitions {
+    let first = topic.partitions.len();
+    let added = MetadataCommand::AddPartitions {
         id: topic.id,
-        first: topic.partitions.len() as i32,
+        first: first as i32,
         partitions,
-    }])
+    };
+    let assigned = more.assignments.as_ref().map_or(0, Vec::len);
+    let pins = pin_new_partitions(image, topic.id, first..first + assigned);
+    Ok([added].into_iter().chain(pins).collect())
 }
 
 fn additional(topic: &Topic, count: i32) -> Result<usize, Refusal> {

@@ -1,6 +1,7 @@
 //! CreateTopics: validates new topics and places their replicas.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
@@ -9,7 +10,7 @@ use super::internal_topics::InternalTopic;
 use super::placement::Placement;
 use super::protection::check_new_topic;
 use super::topic_config::check_settings;
-use super::{MetadataCommand, MetadataImage, MetadataLimits, Refusal};
+use super::{MetadataCommand, MetadataImage, MetadataLimits, PartitionChange, Refusal};
 use klamm_model::{BrokerId, ErrorCode, TopicId, TopicName, plural};
 
 /// A requested topic, as in the client's request.
@@ -103,12 +104,30 @@ fn create_topic(
     } else {
         assigned(image, topic)?
     };
-    Ok(vec![MetadataCommand::CreateTopic {
+    let created = MetadataCommand::CreateTopic {
         name,
         id: topic.id,
         partitions,
         configs,
-    }])
+    };
+    let pins = pin_new_partitions(image, topic.id, 0..topic.assignments.len());
+    Ok([created].into_iter().chain(pins).collect())
+}
+
+/// The command that keeps the balancer from moving new partitions whose replicas the request has chosen.
+pub(super) fn pin_new_partitions(
+    image: &MetadataImage,
+    topic: TopicId,
+    numbers: Range<usize>,
+) -> Option<MetadataCommand> {
+    let pin = |number| PartitionChange {
+        partition: number as i32,
+        is_pinned: Some(true),
+        ..PartitionChange::default()
+    };
+    let changes = Vec::from_iter(numbers.map(pin));
+    (image.has_fencing() && !changes.is_empty())
+        .then_some(MetadataCommand::ChangePartitions { topic, changes })
 }
 
 /// Checks that the name is legal and not taken.

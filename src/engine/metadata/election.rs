@@ -234,6 +234,7 @@ pub(super) fn difference(
         adding_replicas: list(&now.adding_replicas, &next.adding_replicas),
         removing_replicas: list(&now.removing_replicas, &next.removing_replicas),
         outage: (next.outage != now.outage).then_some(next.outage),
+        is_pinned: (next.is_pinned != now.is_pinned).then_some(next.is_pinned),
         ..nothing.clone()
     };
     (change != nothing).then_some(change)

@@ -266,7 +266,11 @@ fn partition_news(change: &PartitionChange) -> String {
     let sets = sets
         .into_iter()
         .filter_map(|(label, brokers)| Some(format!("{label}: {}", list(brokers.as_ref()?))));
-    let news: Vec<_> = leader.into_iter().chain(sets).collect();
+    let pinning = change.is_pinned.map(|is_pinned| match is_pinned {
+        true => "it is pinned, so the balancer leaves it alone".to_owned(),
+        false => "the balancer may move it again".to_owned(),
+    });
+    let news: Vec<_> = leader.into_iter().chain(sets).chain(pinning).collect();
     match news.is_empty() {
         true => "its leader and its replicas stay the same".into(),
         false => news.join("; "),

@@ -38,6 +38,9 @@ pub struct Partition {
     /// What is left of the times when no replica was in sync.
     #[serde(default, skip_serializing_if = "Outage::is_none")]
     pub outage: Outage,
+    /// Whether an operator has chosen the replicas, so that the balancer leaves them alone.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_pinned: bool,
 }
 
 /// What a partition remembers of the times when too few of its replicas were in sync (ADR 0054). Zero stands for never.

@@ -15,7 +15,7 @@ use super::create_topics::check_assignment;
 use super::election::settle;
 use super::sweep::{Sweep, of_topic};
 use super::{BrokerDefaults, BrokerList, MetadataImage, Partition, Refusal, Topic, TopicConfig};
-use klamm_model::{BrokerId, Collect, ErrorCode, TopicPartition};
+use klamm_model::{BrokerId, Collect, ErrorCode, Pinning, TopicPartition};
 
 /// The requested replicas of one partition.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,7 +35,7 @@ pub enum ReplicationFactor {
     Stays,
 }
 
-/// Decides one reassignment. Returns no commands if the partition already has these replicas.
+/// Decides one reassignment. Returns no commands if nothing changes.
 ///
 /// | refused with | because |
 /// |---|---|
@@ -48,6 +48,7 @@ pub fn reassign_partition(
     image: &MetadataImage,
     asked: &Reassignment,
     factor: ReplicationFactor,
+    pinning: Pinning,
     defaults: &BrokerDefaults,
 ) -> Decided {
     if !image.has_fencing() {
@@ -61,9 +62,16 @@ pub fn reassign_partition(
         let message = format!("Unable to find partition {name}.");
         return Err(Refusal::new(ErrorCode::UnknownTopicOrPartition, message));
     };
-    let wanted = match &asked.replicas {
-        Some(target) => moved(image, now, target, factor)?,
-        None => cancelled(now)?,
+    let wanted = match (&asked.replicas, pinning) {
+        (_, Pinning::Release) => Partition {
+            is_pinned: false,
+            ..now.clone()
+        },
+        (Some(target), _) => Partition {
+            is_pinned: now.is_pinned || pinning == Pinning::Pin,
+            ..moved(image, now, target, factor)?
+        },
+        (None, _) => cancelled(now)?,
     };
     let inherited = defaults.for_topic(&topic.name, topic.id);
     let allows_loss = TopicConfig::allows_unclean_election(&topic.configs, &inherited);

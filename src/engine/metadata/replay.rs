@@ -288,6 +288,7 @@ impl MetadataImage {
         set(&mut next.removing_replicas, &change.removing_replicas);
         next.last_known_leader = change.last_known_leader.unwrap_or(now.last_known_leader);
         next.outage = change.outage.unwrap_or(now.outage);
+        next.is_pinned = change.is_pinned.unwrap_or(now.is_pinned);
 
         let is_sound = next.leader == BrokerId::NONE || next.isr.contains(&next.leader);
         let are_replicas = next.isr.iter().all(|id| next.replicas.contains(id));
@@ -317,6 +318,7 @@ impl MetadataImage {
             partition_epoch: PartitionEpoch(0),
             last_known_leader: BrokerId::NONE,
             outage: Default::default(),
+            is_pinned: false,
             adding_replicas: BrokerList::default(),
             removing_replicas: BrokerList::default(),
         }

@@ -3,10 +3,13 @@
 use klamm_kafka_derive::Kafka;
 use serde::{Deserialize, Serialize};
 
-use klamm_model::{BrokerId, ErrorCode};
+use klamm_model::{BrokerId, ErrorCode, Pinning};
 
 /// Identifies this API as a type.
 pub struct Api;
+
+/// The first version of the native protocol with `pinning`.
+pub const VERSION_OF_PINNING: i16 = 1;
 
 /// The body of the request.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Kafka)]
@@ -19,6 +22,11 @@ pub struct Request {
     pub allow_replication_factor_change: bool,
     /// The partitions to move, by topic.
     pub topics: Vec<ReassignableTopic>,
+    /// Optional, since version 1: 1 pins the partitions, so that the balancer leaves them alone, as Kafka's request always
+    /// does. 2 releases them, and ignores `replicas`. 0 changes neither.
+    #[kafka(none, default = Pinning::Pin)]
+    #[serde(default, skip_serializing_if = "Pinning::keeps")]
+    pub pinning: Pinning,
 }
 
 /// The partitions of one topic.

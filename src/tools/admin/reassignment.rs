@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use klamm_client::{Admin, ClientError, PartitionOutcome, PartitionTarget, Reassigning};
-use klamm_model::{BrokerId, Collect};
+use klamm_model::{BrokerId, Collect, Pinning};
 
 use crate::AdminError;
 use crate::patience::{Interruption, await_controller, patiently};
@@ -74,12 +74,22 @@ pub async fn start(
     plan: &[Placement],
     report: impl FnMut(PartitionOutcome),
 ) -> Result<(), ClientError> {
+    start_with(admin, plan, Pinning::Keep, report).await
+}
+
+/// Like [`start`], and also pins the partitions, or only releases them.
+pub async fn start_with(
+    admin: &Admin,
+    plan: &[Placement],
+    pinning: Pinning,
+    report: impl FnMut(PartitionOutcome),
+) -> Result<(), ClientError> {
     let targets = plan.iter().map(|it| PartitionTarget {
         topic: it.topic.clone(),
         partition: it.partition,
         replicas: Some(it.replicas.clone()),
     });
-    reassign(admin, Vec::from_iter(targets), report).await
+    reassign(admin, Vec::from_iter(targets), pinning, report).await
 }
 
 /// Cancels the running moves of a plan's partitions, or of all partitions. It reports as [`start`] does.
@@ -96,17 +106,18 @@ pub async fn cancel(
         partition: it.partition,
         replicas: None,
     });
-    reassign(admin, Vec::from_iter(targets), report).await
+    reassign(admin, Vec::from_iter(targets), Pinning::Keep, report).await
 }
 
 async fn reassign(
     admin: &Admin,
     targets: Vec<PartitionTarget>,
+    pinning: Pinning,
     mut report: impl FnMut(PartitionOutcome),
 ) -> Result<(), ClientError> {
     for targets in targets.chunks(REQUEST_PARTITIONS_MAX) {
         let outcomes = patiently(|| async move {
-            let outcomes = admin.reassign_partitions(targets).await?;
+            let outcomes = admin.reassign_partitions_with(targets, pinning).await?;
             let mut errors = outcomes
                 .iter()
                 .filter_map(|outcome| outcome.result.as_ref().err());

@@ -10,7 +10,7 @@ use klamm_admin::reassignment::{self, State, Throttles};
 use klamm_admin::{AdminError, brokers};
 use klamm_client::{Admin, PartitionOutcome};
 use klamm_config::text_file;
-use klamm_model::{BrokerId, Collect};
+use klamm_model::{BrokerId, Collect, Pinning};
 
 use super::choices::BrokerList;
 use super::cluster::cordon::without_cordoned;
@@ -22,7 +22,7 @@ use super::output::{Table, inform, joined, named, partitions, print, warn};
 pub enum Command {
     /// Print a plan that distributes partitions evenly over brokers
     Plan(Plan),
-    /// Start moving partitions
+    /// Start moving partitions. The balancer then leaves them alone until `release`
     Execute(Execute),
     /// Show whether the partitions of a plan have moved; fails unless all have. Removes throttles
     /// once no partition is moving
@@ -32,6 +32,8 @@ pub enum Command {
     List(Listing),
     /// Cancel moves: the partitions keep the replicas that they had before
     Cancel(Cancel),
+    /// Let the balancer move partitions again that were placed by hand
+    Release(Release),
 }
 
 #[derive(Debug, clap::Args)]
@@ -96,6 +98,18 @@ pub struct Cancel {
     bootstrap: Bootstrap,
 }
 
+#[derive(Debug, clap::Args)]
+pub struct Release {
+    /// The topics whose partitions may move again
+    #[arg(value_name = "TOPIC", required_unless_present = "all")]
+    topics: Vec<String>,
+    /// All topics
+    #[arg(long, conflicts_with = "topics")]
+    all: bool,
+    #[command(flatten)]
+    bootstrap: Bootstrap,
+}
+
 pub async fn run(command: Command) -> Result<(), CliError> {
     match command {
         Command::Plan(args) => plan(args).await,
@@ -103,6 +117,7 @@ pub async fn run(command: Command) -> Result<(), CliError> {
         Command::Verify(args) => verify(args).await,
         Command::List(args) => list(args).await,
         Command::Cancel(args) => cancel(args).await,
+        Command::Release(args) => release(args).await,
     }
 }
 
@@ -154,7 +169,7 @@ async fn execute(args: Execute) -> Result<(), CliError> {
             "replication is throttled to {rate} bytes per second on {brokers}"
         ))?;
     }
-    start_moves(&admin, &plan).await?;
+    start_moves(&admin, &plan, Pinning::Pin).await?;
     if args.wait {
         await_moves(&admin, &plan).await?;
         if args.throttle.is_some() {
@@ -187,7 +202,12 @@ pub async fn move_and_wait(
     placed: &[Placement],
     planned: &[Placement],
 ) -> Result<(), CliError> {
-    start_moves(admin, &placement::changed(placed, planned.to_vec())).await?;
+    start_moves(
+        admin,
+        &placement::changed(placed, planned.to_vec()),
+        Pinning::Keep,
+    )
+    .await?;
     let names = planned.iter().map(|it| &*it.topic).collect_set();
     let topics = admin.newest_topics().await?;
     let topics = topics.iter().filter(|it| names.contains(&*it.name));
@@ -210,12 +230,17 @@ async fn await_moves(admin: &Admin, plan: &[Placement]) -> Result<(), CliError> 
 }
 
 /// Starts to move partitions, and prints them. If some are refused, the others still move.
-pub async fn start_moves(admin: &Admin, plan: &[Placement]) -> Result<(), CliError> {
+pub async fn start_moves(
+    admin: &Admin,
+    plan: &[Placement],
+    pinning: Pinning,
+) -> Result<(), CliError> {
     if plan.is_empty() {
         return print("no partition has to move");
     }
     let mut outcomes = Vec::new();
-    let sent = reassignment::start(admin, plan, |it| outcomes.push(it)).await;
+    let sent =
+        reassignment::start_with(admin, plan, pinning, |outcome| outcomes.push(outcome)).await;
     let accepted = accepted(&outcomes);
     for it in plan.iter().filter(|it| accepted.contains(&it.key())) {
         print(&format!("{it} moves to {}", broker_list(&it.replicas)))?;
@@ -331,6 +356,25 @@ async fn cancel(args: Cancel) -> Result<(), CliError> {
         remove_throttles(&admin, outcomes.iter().map(|it| &*it.topic).collect()).await?;
     }
     fail_if(outcomes.len() - accepted.len(), "can't cancel the moves of")
+}
+
+async fn release(args: Release) -> Result<(), CliError> {
+    let admin = args.bootstrap.admin().await?;
+    let mut placed = reassignment::current(&admin).await?;
+    placed.retain(|partition| args.all || args.topics.contains(&partition.topic));
+    let found = placed
+        .iter()
+        .map(|partition| &partition.topic)
+        .collect_set();
+    if let Some(missing) = args.topics.iter().find(|topic| !found.contains(topic)) {
+        return Err(AdminError::UnknownTopic(missing.clone()).into());
+    }
+    let mut outcomes = Vec::new();
+    let report = |outcome| outcomes.push(outcome);
+    reassignment::start_with(&admin, &placed, Pinning::Release, report).await?;
+    let released = accepted(&outcomes).len();
+    print(&format!("the balancer may move {}", partitions(released)))?;
+    fail_if(outcomes.len() - released, "can't release")
 }
 
 fn broker_list(ids: &[BrokerId]) -> String {

@@ -163,6 +163,7 @@ fn assignment(replicas: &[BrokerId], leader_epoch: LeaderEpoch) -> Assignment {
         partition_epoch: Default::default(),
         last_known_leader: BrokerId::NONE,
         outage: Default::default(),
+        is_pinned: false,
         adding_replicas: Default::default(),
         removing_replicas: Default::default(),
     };

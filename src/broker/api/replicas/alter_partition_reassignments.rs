@@ -32,12 +32,17 @@ pub async fn answer(cluster: &Cluster, request: Request, session: &Session) -> R
         true => ReplicationFactor::MayChange,
         false => ReplicationFactor::Stays,
     };
+    let pinning = request.pinning;
     let requested: Vec<RequestedPartition> =
         request.topics.into_iter().flat_map(partitions).collect();
     let mut decided = Vec::with_capacity(requested.len());
     for requested in requested.chunks(PARTITIONS_AT_ONCE_MAX) {
         let reassignments = requested.iter().map(RequestedPartition::check).collect();
-        let change = |partitions| Change::ReassignPartitions { factor, partitions };
+        let change = |partitions| Change::ReassignPartitions {
+            factor,
+            pinning,
+            partitions,
+        };
         decided.extend(change_valid(cluster, session, Intent::Apply, reassignments, change).await);
     }
     let results = requested

@@ -160,6 +160,7 @@ mod tests {
                 partition_epoch: PartitionEpoch(7),
                 last_known_leader: BrokerId(last),
                 outage: Default::default(),
+                is_pinned: false,
                 adding_replicas: Default::default(),
                 removing_replicas: Default::default(),
             };

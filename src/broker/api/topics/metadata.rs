@@ -279,6 +279,7 @@ mod tests {
             partition_epoch: PartitionEpoch(7),
             last_known_leader: BrokerId::NONE,
             outage: Default::default(),
+            is_pinned: false,
             adding_replicas: Default::default(),
             removing_replicas: Default::default(),
         };

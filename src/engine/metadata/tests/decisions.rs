@@ -151,6 +151,7 @@ impl Script {
                 Self::reassign(partition, replicas, rest)
             }
             ["cancel", partition] => Change::ReassignPartitions {
+                pinning: Default::default(),
                 factor: ReplicationFactor::Stays,
                 partitions: vec![Reassignment {
                     partition: name_of(partition),
@@ -173,6 +174,7 @@ impl Script {
     /// `reassign t-0 1,2,3`, with `same factor` if the replication factor must stay.
     fn reassign(partition: &str, replicas: &str, rest: &[&str]) -> Change {
         Change::ReassignPartitions {
+            pinning: Default::default(),
             factor: match rest {
                 [] => ReplicationFactor::MayChange,
                 ["same", "factor"] => ReplicationFactor::Stays,
@@ -251,6 +253,7 @@ impl Script {
             partition_epoch: PartitionEpoch(0),
             last_known_leader: BrokerId::NONE,
             outage: Default::default(),
+            is_pinned: false,
             adding_replicas: BrokerList::default(),
             removing_replicas: BrokerList::default(),
         };

@@ -126,6 +126,7 @@ impl World {
             partition: 0,
         };
         let reassign = |replicas| Change::ReassignPartitions {
+            pinning: Default::default(),
             factor: ReplicationFactor::MayChange,
             partitions: vec![Reassignment {
                 partition: name.clone(),

@@ -359,6 +359,7 @@ fn a_move_is_not_cancelled_while_its_new_replica_has_the_second_copy() {
         let command = of_topic(cluster.0.topic(id().topic_id).unwrap(), changes);
         cluster.0.replay(&command.unwrap());
         let cancel = Change::ReassignPartitions {
+            pinning: Default::default(),
             factor: ReplicationFactor::Stays,
             partitions: vec![Reassignment {
                 partition: cluster.0.name_of(id()).unwrap(),

@@ -7,7 +7,7 @@ use klamm_admin::patience::patiently;
 use klamm_admin::placement::{Brokers, Placement};
 use klamm_admin::{AdminError, brokers, drain};
 use klamm_client::{Admin, ClientError};
-use klamm_model::BrokerId;
+use klamm_model::{BrokerId, Pinning};
 
 use super::cordon::{print_cordoned, without_cordoned};
 use super::findings::slow_brokers;
@@ -99,7 +99,7 @@ pub async fn cordon(admin: &Admin, broker: BrokerId) -> Result<bool, CliError> {
 pub async fn start(admin: &Admin, broker: BrokerId, others: &Brokers) -> Result<(), CliError> {
     // Partitions may have been added to the broker before it was cordoned.
     let planned = patiently(|| drain::plan(admin, broker, others)).await?;
-    start_moves(admin, &planned).await
+    start_moves(admin, &planned, Pinning::Keep).await
 }
 
 /// Waits until the broker has no replicas.

@@ -9,7 +9,7 @@ use klamm_admin::patience::{change_patiently, patiently};
 use klamm_admin::placement::{Brokers, changed, evacuate};
 use klamm_admin::{AdminError, brokers, reassignment};
 use klamm_client::Admin;
-use klamm_model::{BrokerId, ErrorCode};
+use klamm_model::{BrokerId, ErrorCode, Pinning};
 
 use super::{drain, voter};
 use crate::connection::Bootstrap;
@@ -63,7 +63,7 @@ pub async fn replace(args: Replace) -> Result<(), CliError> {
         let moves = changed(&placed, evacuate(&placed, old, &successor)?);
         // Otherwise the balancer would fill the node again.
         drain::cordon(&admin, old).await?;
-        start_moves(&admin, &moves).await?;
+        start_moves(&admin, &moves, Pinning::Keep).await?;
     }
     remove_node(&args.bootstrap, &admin, old).await
 }

@@ -20,6 +20,7 @@ fn a_topic_gets_the_defaults_and_its_replicas_are_in_sync() {
         partition_epoch: PartitionEpoch(0),
         last_known_leader: BrokerId::NONE,
         outage: Default::default(),
+        is_pinned: false,
         adding_replicas: BrokerList::default(),
         removing_replicas: BrokerList::default(),
     };
