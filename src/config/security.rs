@@ -19,7 +19,7 @@ const SESSION_LIFETIME_MS_MIN: u64 = 2_000;
 const SESSION_LIFETIME_MS_MAX: u64 = 365 * 24 * 60 * 60 * 1000;
 
 section! {
-    /// `[tls]`: this node's certificate. The files are PEM, DER or PKCS#12, and are read again when they change.
+    /// `[tls]`: this node's certificate. The files are PEM, DER, PKCS#12 or JKS, and are read again when they change.
     /// Relative paths begin in the directory of the config file.
     Tls {
         /// The certificate, followed by those of intermediate authorities.

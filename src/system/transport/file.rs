@@ -1,6 +1,7 @@
-//! Reads certificates and keys from files. The contents tell the format, whatever the name is: PEM, DER or PKCS#12.
+//! Reads certificates and keys from files. The contents tell the format, whatever the name is: PEM, DER, PKCS#12 or JKS.
 
 mod encrypted_key;
+mod jks;
 mod pkcs12;
 
 use std::fmt;
@@ -18,14 +19,13 @@ use x509_parser::parse_x509_certificate;
 use super::explain::of_certificate;
 use super::version_1::Version1;
 use super::{TlsError, crypto_provider};
+use jks::JavaStore;
 use pkcs12::Store;
 
 /// Several times the size of a system's bundle of authorities.
 const FILE_BYTES_MAX: u64 = 4 * 1024 * 1024;
 const UTF8_MARK: &[u8] = b"\xef\xbb\xbf";
 const UTF16_MARKS: [&[u8]; 2] = [b"\xff\xfe", b"\xfe\xff"];
-/// Of JKS and JCEKS.
-const JAVA_MARKS: [&[u8]; 2] = [b"\xfe\xed\xfe\xed", b"\xce\xce\xce\xce"];
 
 /// The contents of a file with certificates or a key at one moment, and its password if it has one.
 #[derive(PartialEq)]
@@ -46,7 +46,7 @@ enum DecryptError {
 }
 
 impl TlsFile {
-    /// Reads the file. Refuses one that is too large, in UTF-16, or in Java's own format.
+    /// Reads the file. Refuses one that is too large or in UTF-16.
     pub fn read(path: impl AsRef<Path>) -> Result<TlsFile, TlsError> {
         let path = path.as_ref();
         TlsFile::read_from(path, open(path)?)
@@ -55,12 +55,6 @@ impl TlsFile {
     /// Like [`TlsFile::read`], for a file that is open already. `path` names it in errors.
     pub fn read_from(path: &Path, file: File) -> Result<TlsFile, TlsError> {
         let bytes = read_contents(path, file)?;
-        if JAVA_MARKS.iter().any(|mark| bytes.starts_with(mark)) {
-            let remedy = "keytool -importkeystore -srckeystore FILE -destkeystore NEW.p12 -deststoretype PKCS12";
-            let reason =
-                format!("it is a Java keystore (JKS or JCEKS): convert it with \"{remedy}\"");
-            return Err(TlsError::in_file(path, reason));
-        }
         Ok(TlsFile {
             path: path.to_owned(),
             bytes,
@@ -77,7 +71,7 @@ impl TlsFile {
         }
     }
 
-    /// The password of a PKCS#12 file or an encrypted key. Other files ignore it.
+    /// The password of a PKCS#12 file, or of a key that is encrypted or in a JKS file. Other files ignore it.
     pub fn with_password(self, password: impl Into<String>) -> TlsFile {
         let password = Some(password.into());
         TlsFile { password, ..self }
@@ -85,21 +79,27 @@ impl TlsFile {
 
     /// Whether it is encrypted, and lacks the right password.
     pub fn needs_password(&self) -> bool {
-        let error = match pkcs12::is_pkcs12(&self.bytes) {
-            true => Store::open(&self.bytes, self.password()).err(),
-            false => encrypted_key::decrypt(&self.bytes, self.password()).err(),
+        let (bytes, password) = (&self.bytes[..], self.password());
+        let error = if jks::is_java_store(bytes) {
+            JavaStore::parse(bytes)
+                .and_then(|store| store.keys(password))
+                .err()
+        } else if pkcs12::is_pkcs12(bytes) {
+            Store::open(bytes, password).err()
+        } else {
+            encrypted_key::decrypt(bytes, password).err()
         };
         matches!(error, Some(DecryptError::WrongPassword))
     }
 
-    /// Its certificates, at least one. For PKCS#12 these are the certificate of its key, followed by its issuers.
+    /// Its certificates, at least one. For a key store these are the certificate of its key, followed by its issuers.
     pub fn certificates(&self) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-        self.select(Store::chain)
+        self.select(Store::chain, |store| store.chain())
     }
 
     /// Its certificates when it is used as a trust store, at least one.
     pub fn trusted(&self) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-        self.select(Store::trusted)
+        self.select(Store::trusted, |store| store.trusted())
     }
 
     /// [`TlsFile::trusted`] in PEM.
@@ -128,9 +128,9 @@ impl TlsFile {
 
     /// The first private key.
     pub fn key(&self) -> Result<PrivateKeyDer<'static>, TlsError> {
-        if let Some(store) = self.store()? {
-            return match store.keys().len() {
-                0 | 1 => store.keys().next().ok_or_else(|| self.lacks("private key")),
+        if let Some(mut keys) = self.keys_of_store()? {
+            return match keys.len() {
+                0 | 1 => keys.pop().ok_or_else(|| self.lacks("private key")),
                 count => Err(self.error(format!(
                     "it has {count} keys: copy one to a file of its own with \"keytool \
                      -importkeystore -srcalias NAME\""
@@ -184,13 +184,15 @@ impl TlsFile {
         TlsError::in_file(&self.path, reason)
     }
 
-    /// All certificates of PEM or DER, or these of PKCS#12.
+    /// All certificates of PEM or DER, or those that a function selects from a store.
     fn select(
         &self,
         of_store: fn(&Store) -> Vec<CertificateDer<'static>>,
+        of_java_store: fn(&JavaStore) -> Vec<CertificateDer<'static>>,
     ) -> Result<Vec<CertificateDer<'static>>, TlsError> {
         let all = match self.store()? {
             Some(store) => of_store(&store),
+            None if let Some(store) = self.java_store()? => of_java_store(&store),
             None if matches!(parse_x509_certificate(&self.bytes), Ok(([], _))) => {
                 vec![self.bytes.clone().into()]
             }
@@ -209,6 +211,21 @@ impl TlsFile {
         let store =
             pkcs12::is_pkcs12(&self.bytes).then(|| Store::open(&self.bytes, self.password()));
         store.transpose().map_err(|error| self.undecrypted(error))
+    }
+
+    /// `None` unless it is JKS or JCEKS.
+    fn java_store(&self) -> Result<Option<JavaStore<'_>>, TlsError> {
+        let store = jks::is_java_store(&self.bytes).then(|| JavaStore::parse(&self.bytes));
+        store.transpose().map_err(|error| self.undecrypted(error))
+    }
+
+    /// `None` unless it is a store of either kind.
+    fn keys_of_store(&self) -> Result<Option<Vec<PrivateKeyDer<'static>>>, TlsError> {
+        let Some(store) = self.java_store()? else {
+            return Ok(self.store()?.map(|store| store.keys().collect()));
+        };
+        let keys = store.keys(self.password());
+        keys.map(Some).map_err(|error| self.undecrypted(error))
     }
 
     fn password(&self) -> &str {

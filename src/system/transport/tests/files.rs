@@ -1,4 +1,7 @@
 //! Files as people have them. The command `openssl` makes those with passwords.
+//!
+//! `server.jks` is from `keytool -genkeypair -keyalg EC -storetype JKS -storepass changeit -keypass 's3cret pw'`. A second
+//! certificate was added with `-importcert`.
 
 use std::path::Path;
 use std::process::Command;
@@ -48,6 +51,17 @@ fn expect_protected_key(file: &Path, certificate: &TlsFile, case: &str) {
     );
     let error = locked.with_password("other").key().unwrap_err().to_string();
     assert!(error.ends_with("the password is wrong"), "{case}: {error}");
+}
+
+#[test]
+fn a_java_keystore_is_read_with_the_password_of_its_key() {
+    let store = TlsFile::of_bytes("server.jks", include_bytes!("server.jks").to_vec());
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("server.jks");
+    std::fs::write(&file, include_bytes!("server.jks")).unwrap();
+    expect_protected_key(&file, &store, "JKS");
+    assert_eq!(store.certificates().unwrap().len(), 1);
+    assert_eq!(store.trusted().unwrap().len(), 2);
 }
 
 #[test]

@@ -2,7 +2,6 @@
 //!
 //! No error quotes a value that may be a secret.
 
-mod jks;
 mod login;
 mod tls;
 

@@ -2,7 +2,7 @@
 
 use klamm_client::{ClientTls, TlsError, TlsFile};
 
-use super::{SourceConfig, jks};
+use super::SourceConfig;
 use crate::Error;
 
 pub fn of(config: &SourceConfig) -> Result<ClientTls, Error> {
@@ -20,7 +20,7 @@ fn build(config: &SourceConfig) -> Result<ClientTls, TlsError> {
     // Java opens a store with the one password, and its key with the other. In PKCS#12 they are the same.
     let passwords = ["ssl.keystore.password", "ssl.key.password"];
     let part = |texts: &[&str], files: &[&str]| {
-        let found = find(config, texts, files, |path| TlsFile::read(path))?;
+        let found = find(config, texts, files)?;
         Ok::<_, TlsError>(found.map(|file| with_password(file, config, &passwords)))
     };
     let store = "ssl.keystore.location";
@@ -38,17 +38,8 @@ fn build(config: &SourceConfig) -> Result<ClientTls, TlsError> {
 }
 
 fn trust_store(config: &SourceConfig) -> Result<Option<TlsFile>, TlsError> {
-    let read = |path: &str| {
-        TlsFile::read(path).or_else(|error| {
-            let pem = std::fs::read(path)
-                .ok()
-                .and_then(|it| jks::certificates(&it));
-            pem.map(|pem| TlsFile::of_bytes(path, pem.into()))
-                .ok_or(error)
-        })
-    };
     let files = ["ssl.truststore.location", "ssl.ca.location"];
-    let found = find(config, &["ssl.truststore.certificates"], &files, read)?;
+    let found = find(config, &["ssl.truststore.certificates"], &files)?;
     Ok(found.map(|file| with_password(file, config, &["ssl.truststore.password"])))
 }
 
@@ -57,7 +48,6 @@ fn find(
     config: &SourceConfig,
     texts: &[&str],
     files: &[&str],
-    read: impl Fn(&str) -> Result<TlsFile, TlsError>,
 ) -> Result<Option<TlsFile>, TlsError> {
     if let Some((key, text)) = texts.iter().find_map(|key| Some((key, config.get(key)?))) {
         return Ok(Some(TlsFile::of_bytes(key, with_line_breaks(text).into())));
@@ -65,7 +55,7 @@ fn find(
     files
         .iter()
         .find_map(|key| config.get(key))
-        .map(read)
+        .map(TlsFile::read)
         .transpose()
 }
 
