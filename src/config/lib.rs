@@ -35,6 +35,7 @@ pub use remote::{BucketUrl, Cloud, CredentialSource, Remote, StoreOptions};
 pub use security::{Authentication, Authorization, OAuth, Security, SuperUsers, Tls, TlsMode};
 pub use settings::{Settings, without_defaults};
 pub use transactions::Transactions;
+pub use users::Users;
 
 /// Declares a section with the default of each key.
 macro_rules! section {
@@ -71,6 +72,7 @@ mod security;
 mod settings;
 pub mod text_file;
 mod transactions;
+mod users;
 mod validate;
 
 section! {

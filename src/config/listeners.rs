@@ -8,7 +8,7 @@ use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 
 use super::checks::{Key, key, require};
-use super::{Authentication, Bind, ConfigError, ConsoleMode, Hosts, Log, TlsMode};
+use super::{Authentication, Bind, ConfigError, ConsoleMode, Hosts, Log, TlsMode, Users};
 
 /// Room in a frame for names and numbers, beside the largest record batch.
 pub const FRAME_OVERHEAD_BYTES: usize = 4096;
@@ -123,6 +123,8 @@ section! {
         authentication: Option<Authentication> = None,
         /// Whether `plain` also accepts passwords on connections without TLS: Kafka's `SASL_PLAINTEXT`.
         plain_without_tls: bool = false,
+        /// Users of this listener alone. If it has any, `plain` admits no others.
+        users: Option<Users> = None,
         /// Kafka's `max.connections`.
         connections_max: usize = 20_000,
         /// Kafka's `max.connections.per.ip`.
@@ -177,6 +179,8 @@ section! {
         authentication: Option<Authentication> = None,
         /// Whether `plain` also accepts passwords on connections without TLS.
         plain_without_tls: bool = false,
+        /// Users of this listener alone. If it has any, `plain` admits no others.
+        users: Option<Users> = None,
         /// Hosts whose web pages may send changes, besides the node's own names.
         allowed_hosts: Hosts = Hosts::default(),
         /// Further connections are closed immediately.
@@ -321,6 +325,7 @@ fn validate_listener(name: &str, listener: &Listener, log: &Log) -> Result<(), C
         tls,
         authentication,
         plain_without_tls: _,
+        users: _,
         connections_max,
         connections_per_address_max,
         frame_bytes_max,

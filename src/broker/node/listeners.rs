@@ -15,7 +15,7 @@ use klamm_config as config;
 use klamm_engine::metadata::{Endpoint, NODE_LISTENER};
 use klamm_protocol::Encoding;
 use klamm_protocol::frame::FRAME_BYTES_MAX_INITIAL;
-use klamm_security::authentication::ListenerSettings;
+use klamm_security::authentication::{ListenerSettings, ListenerUsers};
 use klamm_server::{Budget, ConnectionLimits, Listener, ListenerLimits, ListenerTls, NodeListener};
 
 /// The name of the built-in listener for Klamm's own protocol.
@@ -132,8 +132,11 @@ pub fn node_listener(
 ) -> NodeListener {
     let (encoding, config) = (Encoding::MessagePack, &listeners.native);
     let settings = ListenerSettings {
+        name: NODE_LISTENER,
+        encoding,
         authentication: config::Authentication::NONE,
-        ..settings(NODE_LISTENER, encoding, config)
+        plain_without_tls: false,
+        users: ListenerUsers::default(),
     };
     let budget = Budget::new(request_bytes_max(listeners), response_bytes_max(listeners));
     let limits = limits(encoding, config).connection;
@@ -148,6 +151,7 @@ fn settings(name: &'static str, encoding: Encoding, config: &config::Listener) -
             .authentication
             .unwrap_or(config::Authentication::NONE),
         plain_without_tls: config.plain_without_tls,
+        users: ListenerUsers::new(config.users.iter().flat_map(config::Users::iter)),
     }
 }
 

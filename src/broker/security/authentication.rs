@@ -7,6 +7,7 @@ mod exchange;
 mod identity;
 mod issuer;
 mod key_set;
+mod listener_users;
 mod login;
 mod mapping;
 mod own_tokens;
@@ -31,6 +32,7 @@ pub use exchange::{Exchange, Step};
 pub use identity::{Identity, LoginEnd, Password};
 pub use issuer::{IssuerSettings, KeySource};
 pub use key_set::KeySet;
+pub use listener_users::ListenerUsers;
 pub use login::{ListenerSettings, Login, Progress, TlsSession};
 pub use mapping::MappingRules;
 pub use own_tokens::{Claims, random_key};
@@ -123,13 +125,21 @@ impl Authenticator {
     }
 
     /// Checks a password that a client has sent, on another thread. `None` after a pause if it is wrong.
-    pub async fn check_password(&self, user: &str, password: &str) -> Option<Identity> {
+    pub async fn check_password(
+        &self,
+        listed: &ListenerUsers,
+        user: &str,
+        password: &str,
+    ) -> Option<Identity> {
         let image = self.image();
-        let checked = self.passwords.check(image.access(), user, password).await;
+        let checked = self
+            .passwords
+            .check(image.access(), listed, user, password)
+            .await;
         if checked.is_none() {
             sleep(FAILURE_DELAY).await;
         }
-        checked.map(Identity::of_password)
+        checked
     }
 
     /// Checks a token that a client has sent. A refusal comes after a pause.

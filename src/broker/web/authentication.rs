@@ -13,12 +13,12 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 
 use crate::HttpError;
 use crate::node::NodeState;
-use klamm_config::{Authentication, HttpListener};
+use klamm_config::{Authentication, HttpListener, Users};
 use klamm_model::{Caller, Principal, lock};
 use klamm_protocol::sasl::oauth::bearer_token;
 use klamm_security::Security;
 use klamm_security::audit::{Audit, LoginEvent};
-use klamm_security::authentication::{Identity, TokenError};
+use klamm_security::authentication::{Identity, ListenerUsers, TokenError};
 
 const BASIC_CHALLENGE: &str = r#"Basic realm="klamm", charset="UTF-8""#;
 const BEARER_CHALLENGE: &str = r#"Bearer realm="klamm""#;
@@ -43,6 +43,7 @@ pub struct Logins {
     node: Arc<NodeState>,
     methods: Authentication,
     plain_without_tls: bool,
+    users: ListenerUsers,
     warned: Mutex<Option<Instant>>,
 }
 
@@ -52,6 +53,7 @@ impl Logins {
             node,
             methods: config.authentication.unwrap_or(Authentication::NONE),
             plain_without_tls: config.plain_without_tls,
+            users: ListenerUsers::new(config.users.iter().flat_map(Users::iter)),
             warned: Mutex::default(),
         }
     }
@@ -173,7 +175,9 @@ impl Logins {
         }
         let (user, password) = basic_credentials(header.as_bytes())
             .ok_or_else(|| unauthorized("the Authorization header has no Basic credentials"))?;
-        let login = security.authenticator.check_password(&user, &password);
+        let login = security
+            .authenticator
+            .check_password(&self.users, &user, &password);
         // Without the user's name, which may be a password in the wrong place.
         (login.await).ok_or_else(|| unauthorized(self.logged(remote, "wrong user or password")))
     }

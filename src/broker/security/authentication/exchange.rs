@@ -3,7 +3,7 @@
 use tokio::time::sleep;
 
 use super::identity::{Identity, Password, Proof};
-use super::{Authenticator, FAILURE_DELAY, TokenError, tokens};
+use super::{Authenticator, FAILURE_DELAY, ListenerUsers, TokenError, tokens};
 use klamm_model::{Principal, ScramMechanism};
 use klamm_protocol::sasl::node::Proofs;
 use klamm_protocol::sasl::oauth::{self, ClientMessage};
@@ -13,6 +13,7 @@ use klamm_protocol::sasl::{Mechanism, SaslError, plain};
 /// An exchange that waits for the client's next message.
 pub struct Exchange {
     mechanism: Mechanism,
+    listed: ListenerUsers,
     state: State,
 }
 
@@ -46,9 +47,17 @@ pub(super) enum Next {
 type Outcome = Result<(Vec<u8>, Next), SaslError>;
 
 impl Exchange {
-    pub(super) fn new(mechanism: Mechanism, binding: Option<[u8; 32]>) -> Exchange {
+    pub(super) fn new(
+        mechanism: Mechanism,
+        binding: Option<[u8; 32]>,
+        listed: ListenerUsers,
+    ) -> Exchange {
         let state = State::New(binding);
-        Exchange { mechanism, state }
+        Exchange {
+            mechanism,
+            listed,
+            state,
+        }
     }
 
     /// Handles the client's message. A failure takes a moment. The error says why the broker can't check it now.
@@ -57,26 +66,41 @@ impl Exchange {
         authenticator: &Authenticator,
         message: &[u8],
     ) -> Result<Step, &'static str> {
-        let (mechanism, mut user) = (self.mechanism, None);
+        let (mechanism, listed, mut user) = (self.mechanism, self.listed, None);
         let was_refused = matches!(self.state, State::TokenRefused(_));
         let outcome = match (self.state, mechanism) {
             (State::New(_), Mechanism::Plain) => {
                 let place = authenticator.passwords.admit_login();
                 let _place = place.ok_or("too many logins with PLAIN are waiting")?;
-                check_plain(authenticator, message, &mut user).await
+                check_plain(authenticator, &listed, message, &mut user).await
             }
             (State::New(_), Mechanism::OAuthBearer) => check_token(authenticator, message).await?,
             (State::TokenRefused(error), _) => Err(error),
-            (State::New(_), Mechanism::Scram(scram)) => challenge(authenticator, scram, message),
+            (State::New(_), Mechanism::Scram(scram)) => {
+                challenge(authenticator, &listed, scram, message)
+            }
             (State::New(binding), Mechanism::Node) => {
                 let key = &authenticator.settings.node_key;
                 let (nonce, proofs) = Proofs::challenge(key, binding, message);
                 let state = State::NodeProof(proofs);
-                Ok((nonce, Next::Continue(Exchange { mechanism, state })))
+                let listed = ListenerUsers::default();
+                Ok((
+                    nonce,
+                    Next::Continue(Exchange {
+                        mechanism,
+                        listed,
+                        state,
+                    }),
+                ))
             }
-            (State::ScramProof(scram, name, challenge), _) => {
-                check_proof(authenticator, scram, user.insert(name), &challenge, message)
-            }
+            (State::ScramProof(scram, name, challenge), _) => check_proof(
+                authenticator,
+                &listed,
+                scram,
+                user.insert(name),
+                &challenge,
+                message,
+            ),
             (State::NodeProof(proofs), _) => {
                 let node = Identity::new(Principal::node(), Proof::ClusterSecret);
                 proofs
@@ -87,9 +111,13 @@ impl Exchange {
         if !was_refused && matches!(outcome, Err(_) | Ok((_, Next::Refuse(..)))) {
             sleep(FAILURE_DELAY).await;
         }
+        let exists = |name: &String| {
+            authenticator.image().access().user(name).is_some()
+                || listed.credential(name, ScramMechanism::Sha256).is_some()
+        };
         Ok(Step {
             mechanism,
-            user: user.filter(|name| authenticator.image().access().user(name).is_some()),
+            user: user.filter(exists),
             was_refused,
             outcome,
         })
@@ -98,14 +126,18 @@ impl Exchange {
 
 async fn check_plain(
     authenticator: &Authenticator,
+    listed: &ListenerUsers,
     message: &[u8],
     claimed: &mut Option<String>,
 ) -> Outcome {
     let (user, password) = plain::parse(message)?;
     *claimed = Some(user.to_owned());
     let (passwords, image) = (&authenticator.passwords, authenticator.image());
-    match passwords.check(image.access(), user, password).await {
-        Some(password) => Ok((Vec::new(), Next::Done(Identity::of_password(password)))),
+    match passwords
+        .check(image.access(), listed, user, password)
+        .await
+    {
+        Some(identity) => Ok((Vec::new(), Next::Done(identity))),
         None => Err(SaslError::WrongCredentials),
     }
 }
@@ -131,13 +163,19 @@ async fn check_token(
     };
     let exchange = Exchange {
         mechanism: Mechanism::OAuthBearer,
+        listed: ListenerUsers::default(),
         state: State::TokenRefused(error),
     };
     Ok(Ok((oauth::REFUSAL.to_vec(), Next::Refuse(exchange, error))))
 }
 
-/// An unknown user gets a challenge too, and fails only at the proof.
-fn challenge(authenticator: &Authenticator, scram: ScramMechanism, message: &[u8]) -> Outcome {
+/// The cluster's users go before the listener's. An unknown user gets a challenge too, and fails only at the proof.
+fn challenge(
+    authenticator: &Authenticator,
+    listed: &ListenerUsers,
+    scram: ScramMechanism,
+    message: &[u8],
+) -> Outcome {
     let first = ClientFirst::parse(message)?;
     let user = first.user.clone();
     let decoy = authenticator.settings.node_key.decoy(&user, scram.name());
@@ -145,10 +183,12 @@ fn challenge(authenticator: &Authenticator, scram: ScramMechanism, message: &[u8
         .image()
         .access()
         .credential(&user, scram)
+        .or(listed.credential(&user, scram))
         .cloned();
     let (message, challenge) = first.challenge(scram, stored.unwrap_or(decoy));
     let exchange = Exchange {
         mechanism: Mechanism::Scram(scram),
+        listed: listed.clone(),
         state: State::ScramProof(scram, user, Box::new(challenge)),
     };
     Ok((message, Next::Continue(exchange)))
@@ -156,12 +196,16 @@ fn challenge(authenticator: &Authenticator, scram: ScramMechanism, message: &[u8
 
 fn check_proof(
     authenticator: &Authenticator,
+    listed: &ListenerUsers,
     scram: ScramMechanism,
     user: &str,
     challenge: &Challenge,
     message: &[u8],
 ) -> Outcome {
     let signature = challenge.verify(message)?;
+    if listed.credential(user, scram) == Some(challenge.credential()) {
+        return Ok((signature, Next::Done(Identity::of_listed(user))));
+    }
     let password = Password {
         user: user.to_owned(),
         mechanism: scram,

@@ -27,6 +27,8 @@ pub(super) enum Proof {
     Certificate,
     ClusterSecret,
     Password(Password),
+    /// A password from the config of the listener.
+    ListedPassword,
     Token {
         expires: Instant,
         /// `None` for a token of the outside issuer.
@@ -80,6 +82,10 @@ impl Identity {
         Identity::new(Principal::user(&password.user), Proof::Password(password))
     }
 
+    pub(super) fn of_listed(user: &str) -> Identity {
+        Identity::new(Principal::user(user), Proof::ListedPassword)
+    }
+
     /// When the token expires, if there is one.
     pub fn expiry(&self) -> Option<Instant> {
         match self.proof {
@@ -95,6 +101,9 @@ impl Identity {
             Proof::Certificate => return Ok(None),
             Proof::Password(it) if it.is_current(access) => return Ok(Some(it)),
             Proof::Password(_) => "The password has changed since this connection logged in.",
+            Proof::ListedPassword => {
+                "A token would admit a listener's own user to other listeners."
+            }
             Proof::Nothing | Proof::ClusterSecret | Proof::Token { .. } => {
                 "To create a token for yourself, log in with a password or a certificate."
             }

@@ -14,7 +14,7 @@ use tokio::sync::oneshot;
 
 use super::exchange::{Exchange, Next, Step};
 use super::identity::{Identity, Proof};
-use super::{Admission, Authenticator};
+use super::{Admission, Authenticator, ListenerUsers};
 use klamm_model::{Authentication, ErrorCode, Refusal, cut_message};
 use klamm_protocol::sasl::{Mechanism, RENEWAL_INTERVAL_MIN};
 use klamm_protocol::{ApiKey, Encoding, Opaque, sasl_authenticate, sasl_handshake};
@@ -32,6 +32,8 @@ pub struct ListenerSettings {
     pub authentication: Authentication,
     /// Whether PLAIN is also accepted without TLS.
     pub plain_without_tls: bool,
+    /// The users of this listener alone.
+    pub users: ListenerUsers,
 }
 
 /// What a connection's TLS handshake has established.
@@ -262,7 +264,11 @@ impl Login {
             Stage::Unauthenticated { .. } => {}
             stage => *stage = Stage::Unauthenticated { requests: 0 },
         }
-        self.exchange = Some(Exchange::new(chosen, self.binding));
+        self.exchange = Some(Exchange::new(
+            chosen,
+            self.binding,
+            self.listener.users.clone(),
+        ));
         self.is_unframed = is_unframed;
         Ok(())
     }

@@ -12,7 +12,8 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::{Semaphore, SemaphorePermit, oneshot};
 
-use super::identity::Password;
+use super::ListenerUsers;
+use super::identity::{Identity, Password};
 use klamm_engine::access::Access;
 use klamm_model::{ScramCredential, ScramMechanism, lock};
 use klamm_protocol::sasl::node::NodeKey;
@@ -54,20 +55,28 @@ impl Passwords {
         self.logins.try_acquire().ok()
     }
 
-    /// The credential that the password fits. An unknown user takes as long as a wrong password.
+    /// Who has this name and password: one of the listener's users if it has any, and otherwise one of the cluster's. An unknown
+    /// user takes as long as a wrong password.
     pub(super) async fn check(
         &self,
         access: &Access,
+        listed: &ListenerUsers,
         user: &str,
         password: &str,
-    ) -> Option<Password> {
-        let stored = Password::all_of(user, access).next();
-        let (mechanism, credential) = match &stored {
-            Some(stored) => (stored.mechanism, stored.credential.clone()),
-            None => (ScramMechanism::Sha256, self.node_key.decoy(user, "")),
+    ) -> Option<Identity> {
+        let sha256 = ScramMechanism::Sha256;
+        let known = match listed.is_empty() {
+            true => Password::all_of(user, access).next().map(|stored| {
+                let (mechanism, credential) = (stored.mechanism, stored.credential.clone());
+                (Some(Identity::of_password(stored)), mechanism, credential)
+            }),
+            false => (listed.credential(user, sha256))
+                .map(|credential| (Some(Identity::of_listed(user)), sha256, credential.clone())),
         };
+        let (identity, mechanism, credential) =
+            known.unwrap_or_else(|| (None, sha256, self.node_key.decoy(user, "")));
         let fits = self.fits(mechanism, credential, password).await;
-        stored.filter(|_| fits)
+        identity.filter(|_| fits)
     }
 
     async fn fits(

@@ -69,6 +69,7 @@ impl Owner {
             encoding: Encoding::MessagePack,
             authentication: Authentication::default(),
             plain_without_tls: false,
+            users: Default::default(),
         });
         let mut session = Session::new(host.context(), listener, self.address, false, 0, 0);
         session.set_principal(Identity::from(self.principal.clone()));

@@ -38,6 +38,14 @@ impl NewNode {
             settings: theirs,
             ..
         } = invitation;
+        if let Some(key) = theirs
+            .keys()
+            .find(|key| key.ends_with(".users") && key.starts_with("listeners."))
+        {
+            return Err(CliError::failed(format!(
+                "that node has passwords in {key}, which it doesn't send: copy its config, and change node.id and the addresses"
+            )));
+        }
         let mut settings = theirs.clone();
         settings.retain(|key, _| !is_about_the_machine(key));
         let mut set = |key: &str, value: &str| settings.insert(key.to_owned(), value.into());
