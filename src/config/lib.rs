@@ -9,6 +9,7 @@
 //!
 //! Each section is a struct, and its file also validates it.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
@@ -100,6 +101,8 @@ section! {
         groups: Groups = Groups::default(),
         /// Transactions.
         transactions: Transactions = Transactions::default(),
+        /// Further defaults of topics and groups: the settings of `klamm config set`, with underscores for their dots.
+        defaults: BTreeMap<String, String> = BTreeMap::new(),
         /// Connectors.
         connect: Connect = Connect::default(),
         /// The Raft quorum.

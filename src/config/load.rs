@@ -260,8 +260,8 @@ fn check(path: &str, given: &Value, known: &Value) -> Result<(), ConfigError> {
             names.sort();
             for name in names {
                 let key = join(path, name);
-                // The store's client knows its own options.
-                if key == "remote.options" {
+                // The store's client knows its own options, and the engine its defaults.
+                if key == "remote.options" || key == "defaults" {
                     continue;
                 }
                 let Some(known) = known.get(name) else {

@@ -107,7 +107,7 @@ impl World {
             pending_max: 300,
             backoff_ms: 500,
             dead_letter_topic: Some("dlq".into()),
-            ..MetadataImage::default().share_config("g")
+            ..MetadataImage::default().share_config("g", &Default::default())
         };
         World {
             rng,

@@ -43,7 +43,7 @@ impl Place {
     }
 
     pub fn configs(&self, image: &MetadataImage) -> (ShareConfig, ScanRules) {
-        let config = image.share_config(&self.group);
+        let config = image.share_config(&self.group, &self.shares.resources.defaults);
         let topic = image.topic(self.replica.id().topic_id);
         let rules = ScanRules {
             isolation: config.isolation,

@@ -76,7 +76,7 @@ impl Place {
     async fn write_some(&self, failures: Vec<Failure>) -> Result<usize, Refusal> {
         let (image, id) = (self.shares.image(), self.replica.id());
         let source = image.topic(id.topic_id).ok_or(ErrorCode::UnknownTopicId)?;
-        let config = image.share_config(&self.group);
+        let config = image.share_config(&self.group, &self.shares.resources.defaults);
         // A group that reads its own dead letters would write them again forever.
         let Some(name) = config
             .dead_letter_topic
@@ -136,10 +136,12 @@ impl Place {
     }
 
     async fn create_topic(&self, name: &str, source: &Topic) -> Result<(), Refusal> {
-        let new = self
-            .shares
-            .image()
-            .new_dead_letter_topic(name, TopicId::random(), source);
+        let new = self.shares.image().new_dead_letter_topic(
+            name,
+            TopicId::random(),
+            source,
+            &self.shares.resources.defaults,
+        );
         let new = new.ok_or_else(|| {
             Refusal::new(
                 ErrorCode::UnknownTopicOrPartition,

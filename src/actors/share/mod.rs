@@ -97,6 +97,11 @@ pub struct Shares {
 }
 
 impl Shares {
+    /// The group's `share.record.lock.duration.ms`.
+    pub fn lock_ms(&self, group: &str) -> i32 {
+        self.image().share_lock_ms(group, &self.resources.defaults)
+    }
+
     /// Without an actor yet.
     pub fn new(resources: ShareResources) -> Arc<Shares> {
         Arc::new(Shares {

@@ -9,7 +9,7 @@ use klamm_config::{
 };
 use klamm_engine::metadata::broker_configs::StaticConfig;
 use klamm_engine::metadata::{BrokerDefaults, ConfigKind, ConfigOrigin};
-use klamm_model::Refusal;
+use klamm_model::{ErrorCode, Refusal};
 
 const HOUR_MS: u64 = 60 * 60 * 1000;
 
@@ -336,7 +336,7 @@ pub fn broker_defaults(config: &Config) -> Result<BrokerDefaults, Refusal> {
         TimestampType::CreateTime => "CreateTime",
         TimestampType::LogAppendTime => "LogAppendTime",
     };
-    BrokerDefaults::new([
+    let with_own_keys = [
         ("log.segment.bytes", log.segment_bytes.to_string()),
         ("log.roll.ms", log.segment_ms.to_string()),
         ("log.retention.ms", log.retention_ms.to_string()),
@@ -369,7 +369,15 @@ pub fn broker_defaults(config: &Config) -> Result<BrokerDefaults, Refusal> {
             "group.consumer.session.timeout.ms",
             groups.consumer_session_timeout_ms.to_string(),
         ),
-    ])
+    ];
+    let names = Vec::from_iter(config.defaults.keys().map(|key| key.replace('_', ".")));
+    let has_own_key = |name: &&String| with_own_keys.iter().any(|(own, _)| own == name);
+    if let Some(name) = names.iter().find(has_own_key) {
+        let message = format!("{name} has a key of its own in [log], [topics] or [groups]");
+        return Err(Refusal::new(ErrorCode::InvalidConfig, message));
+    }
+    let further = (names.iter().map(String::as_str)).zip(config.defaults.values().cloned());
+    BrokerDefaults::new(with_own_keys.into_iter().chain(further))
 }
 
 /// Somebody who has edited the config file would otherwise believe that its values apply.

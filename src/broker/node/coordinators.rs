@@ -16,6 +16,7 @@ use klamm_actors::tier::Tiers;
 use klamm_actors::transactions::{TransactionCore, TransactionResources, Transactions};
 use klamm_config::{self as config, Config, ConsumerAssignor};
 use klamm_engine::group::{Assignor, ConsumerSettings, GroupSettings};
+use klamm_engine::metadata::BrokerDefaults;
 use klamm_engine::transaction::TransactionSettings;
 use klamm_model::{OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC};
 
@@ -43,7 +44,7 @@ pub fn start_coordinators(
         stopping,
     };
 
-    let settings = group_settings(&config.groups);
+    let settings = group_settings(&config.groups, resources.defaults.clone());
     let images = resources.raft.image();
     let new_core = move || GroupCore::new(settings.clone()).with_image(&images.borrow());
     let settings = host.settings(Kind::GroupCoordinator, OFFSETS_TOPIC, new_core);
@@ -117,7 +118,7 @@ impl Host<'_> {
     }
 }
 
-fn group_settings(config: &config::Groups) -> GroupSettings {
+fn group_settings(config: &config::Groups, defaults: BrokerDefaults) -> GroupSettings {
     GroupSettings {
         min_session_timeout_ms: config.min_session_timeout_ms,
         max_session_timeout_ms: config.max_session_timeout_ms,
@@ -132,6 +133,7 @@ fn group_settings(config: &config::Groups) -> GroupSettings {
             max_size: config.consumer_max_size,
             assignors: config.consumer_assignors.iter().map(assignor).collect(),
             migration: config.consumer_migration_policy,
+            defaults,
         },
     }
 }

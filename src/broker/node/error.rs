@@ -73,8 +73,8 @@ pub enum NodeError {
         /// The error of the operating system.
         source: io::Error,
     },
-    /// The config has an invalid default for topics.
-    #[error("the config's defaults for topics are invalid: {0}")]
+    /// The config has an invalid default for topics or groups.
+    #[error("the config's defaults for topics and groups are invalid: {0}")]
     Defaults(Refusal),
     /// Raft has stopped after an error, mostly of the disk.
     #[error("this node can no longer store the metadata: {0}")]

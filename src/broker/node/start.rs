@@ -83,6 +83,7 @@ impl Node {
         services: Services,
         guard: AccidentGuard,
     ) -> Result<Node, NodeError> {
+        let defaults = broker_defaults(&config).map_err(NodeError::Defaults)?;
         let security = Security::start(&config, &services)?;
         let archive = Archive::open(&config.remote).map_err(NodeError::Remote)?;
         protect_new_data(&config.node.data_dir);
@@ -92,7 +93,6 @@ impl Node {
         let member =
             Member::join(config, versions, services, &security, &guard, &mut data_dir).await?;
         let listeners = BoundListener::bind_all(&member.config.listeners, &security).await?;
-        let defaults = broker_defaults(&member.config).map_err(NodeError::Defaults)?;
         let control = member.start_controller(&defaults, &data_dir);
         member
             .register(&control.controller, &listeners, &data_dir)

@@ -3,14 +3,27 @@
 use std::borrow::Cow;
 
 use super::alter_configs::Configs;
+use super::broker_catalogue::PLACEMENT_KEYS;
 use super::config_catalogue::MIN_INSYNC_REPLICAS;
 use super::group_configs::GROUP_CONFIG_KEYS;
 use super::internal_topics::InternalTopic;
+use super::topic_config::check_lags;
 use super::{
     BROKER_CONFIG_KEYS, ConfigEntry, ConfigKey, ConfigOrigin, ConfigSynonym, MetadataImage,
     Refusal, TOPIC_CONFIG_KEYS,
 };
 use klamm_model::{BrokerId, Collect, ErrorCode, TopicId, TopicName};
+
+/// The values from the config file that internal topics inherit. Others could make those topics lose or refuse the brokers' records.
+const FOR_INTERNAL_TOPICS: &[&str] = &[
+    "log.index.interval.bytes",
+    "log.message.timestamp.type",
+    "log.retention.bytes",
+    "log.retention.ms",
+    "log.roll.ms",
+    "log.segment.bytes",
+    "message.max.bytes",
+];
 
 /// The broker configs that are set: for this broker, for all brokers, and in the config file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -33,12 +46,18 @@ impl BrokerDefaults {
                 let message = format!("Unknown broker config: {name}");
                 Refusal::new(ErrorCode::InvalidConfig, message)
             })?;
+            if PLACEMENT_KEYS.contains(key) {
+                let message = format!("{name} can only be set with `klamm config set`");
+                return Err(Refusal::new(ErrorCode::InvalidConfig, message));
+            }
             key.check(&value)?;
             if value != key.default {
                 values.push(ConfigSynonym::new(key, &value, ConfigOrigin::StaticBroker));
             }
         }
-        Ok(BrokerDefaults { values })
+        let defaults = BrokerDefaults { values };
+        check_lags(&Configs::new(), &defaults)?;
+        Ok(defaults)
     }
 
     /// The config file's values, overridden by the dynamic configs in this image: those of all brokers, and those of
@@ -59,14 +78,16 @@ impl BrokerDefaults {
         }
     }
 
-    /// What this topic inherits. Of the dynamic configs, an internal topic only gets `min.insync.replicas`: others
-    /// could make it lose or refuse the brokers' own records.
+    /// What this topic inherits. Of the dynamic configs, an internal topic only gets `min.insync.replicas`.
     pub fn for_topic(&self, name: &TopicName, id: TopicId) -> Cow<'_, BrokerDefaults> {
         if InternalTopic::of(name.as_str(), id).is_none() {
             return Cow::Borrowed(self);
         }
         let mut inherited = self.clone();
-        (inherited.values).retain(|it| is_from_file(it) || it.name == MIN_INSYNC_REPLICAS);
+        inherited.values.retain(|value| {
+            value.name == MIN_INSYNC_REPLICAS
+                || is_from_file(value) && FOR_INTERNAL_TOPICS.contains(&value.name)
+        });
         Cow::Owned(inherited)
     }
 
@@ -122,7 +143,7 @@ impl BrokerDefaults {
         ConfigEntry::new(key, synonyms)
     }
 
-    fn value_or<'a>(&'a self, name: &str, default: &'a str) -> &'a str {
+    pub(super) fn value_or<'a>(&'a self, name: &str, default: &'a str) -> &'a str {
         let set = self.values.iter().find(|it| it.name == name);
         set.map_or(default, |it| &it.value)
     }

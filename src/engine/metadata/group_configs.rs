@@ -259,16 +259,28 @@ impl MetadataImage {
         GROUP_CONFIG_KEYS.iter().copied().map(describe).collect()
     }
 
-    /// The group's own value of a config, or else that for all brokers.
-    pub(super) fn group_value(&self, group: &str, key: &ConfigKey) -> &str {
+    /// The group's own value of a config, or else that for all brokers, or else that of the config file.
+    pub(super) fn group_value<'a>(
+        &'a self,
+        group: &str,
+        key: &ConfigKey,
+        defaults: &'a BrokerDefaults,
+    ) -> &'a str {
         let own = self.group_configs(group).get(key.name).map(String::as_str);
         own.or_else(|| self.dynamic_value(None, key.broker_synonym))
-            .unwrap_or(key.default)
+            .unwrap_or_else(|| defaults.value_or(key.broker_synonym, key.default))
             .trim()
     }
 
-    pub(super) fn group_number(&self, group: &str, key: &ConfigKey) -> i32 {
-        self.group_value(group, key).parse().unwrap_or(i32::MAX)
+    pub(super) fn group_number(
+        &self,
+        group: &str,
+        key: &ConfigKey,
+        defaults: &BrokerDefaults,
+    ) -> i32 {
+        self.group_value(group, key, defaults)
+            .parse()
+            .unwrap_or(i32::MAX)
     }
 
     /// The group's own `consumer.session.timeout.ms`.

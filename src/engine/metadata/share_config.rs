@@ -63,9 +63,9 @@ impl OffsetReset {
 
 impl MetadataImage {
     /// The configs of a share group, which needn't exist.
-    pub fn share_config(&self, group: &str) -> ShareConfig {
-        let text = |key| self.group_value(group, key);
-        let number = |key| self.group_number(group, key);
+    pub fn share_config(&self, group: &str, defaults: &BrokerDefaults) -> ShareConfig {
+        let text = |key| self.group_value(group, key, defaults);
+        let number = |key| self.group_number(group, key, defaults);
         ShareConfig {
             offset_reset: OffsetReset::parse(text(&OFFSET_RESET)).unwrap_or(OffsetReset::Earliest),
             isolation: match text(&ISOLATION) {
@@ -88,21 +88,23 @@ impl MetadataImage {
 
     /// How long, and how much, a group keeps from retention and compaction. `None` if it keeps nothing.
     pub(crate) fn share_hold_limits(&self, group: &str) -> Option<RetentionLimits> {
-        let number = |key| self.group_value(group, key).parse().unwrap_or(-1);
+        // Brokers have no defaults for these.
+        let defaults = &BrokerDefaults::default();
+        let number = |key| self.group_value(group, key, defaults).parse().unwrap_or(-1);
         let ms = number(&HOLD_MS);
         (ms != 0).then(|| RetentionLimits::new(ms, number(&HOLD_BYTES)))
     }
 
     /// Only `share.record.lock.duration.ms`, which every response to a member has.
-    pub fn share_lock_ms(&self, group: &str) -> i32 {
-        self.group_number(group, &LOCK_DURATION)
+    pub fn share_lock_ms(&self, group: &str, defaults: &BrokerDefaults) -> i32 {
+        self.group_number(group, &LOCK_DURATION, defaults)
     }
 
     /// A share group's session timeout and heartbeat interval.
-    pub(crate) fn share_timing_ms(&self, group: &str) -> (i32, i32) {
+    pub(crate) fn share_timing_ms(&self, group: &str, defaults: &BrokerDefaults) -> (i32, i32) {
         (
-            self.group_number(group, &SESSION_TIMEOUT),
-            self.group_number(group, &HEARTBEAT_INTERVAL),
+            self.group_number(group, &SESSION_TIMEOUT, defaults),
+            self.group_number(group, &HEARTBEAT_INTERVAL, defaults),
         )
     }
 
@@ -118,7 +120,7 @@ impl MetadataImage {
                 format!("{name} can't take dead letters: {reason}"),
             ))
         };
-        let prefix = self.cluster_value(&TOPIC_PREFIX);
+        let prefix = self.cluster_value(&TOPIC_PREFIX, defaults);
         if let Err(reason) = name.parse::<TopicName>() {
             return refuse(reason);
         }
@@ -151,11 +153,11 @@ impl MetadataImage {
     }
 
     /// Whether the brokers would create `dlq.GROUP` for a group of exactly this name.
-    pub fn may_create_dead_letter_topic_of(&self, group: &str) -> bool {
+    pub fn may_create_dead_letter_topic_of(&self, group: &str, defaults: &BrokerDefaults) -> bool {
         let name = format!("dlq.{group}");
         name.parse::<TopicName>().is_ok()
             && self.topic_by_name(&name).is_none()
-            && is_true(self.cluster_value(&CREATES_TOPICS))
+            && is_true(self.cluster_value(&CREATES_TOPICS, defaults))
     }
 
     /// A topic for the dead letters of `source`, unless the brokers may not create one. Its records never expire.
@@ -164,6 +166,7 @@ impl MetadataImage {
         name: &str,
         id: TopicId,
         source: &Topic,
+        defaults: &BrokerDefaults,
     ) -> Option<NewTopic> {
         let own = [
             (TAKES_DEAD_LETTERS, "true"),
@@ -176,7 +179,7 @@ impl MetadataImage {
             .filter_map(|name| Some((name, &**source.configs.get(name)?)));
         let configs = own.into_iter().chain(inherited);
         let replicas = source.partition(0)?.target_replicas().len();
-        is_true(self.cluster_value(&CREATES_TOPICS)).then(|| NewTopic {
+        is_true(self.cluster_value(&CREATES_TOPICS, defaults)).then(|| NewTopic {
             name: name.into(),
             id,
             partitions: 1,
@@ -188,9 +191,9 @@ impl MetadataImage {
         })
     }
 
-    fn cluster_value(&self, key: &ConfigKey) -> &str {
+    fn cluster_value<'a>(&'a self, key: &ConfigKey, defaults: &'a BrokerDefaults) -> &'a str {
         self.dynamic_value(None, key.name)
-            .unwrap_or(key.default)
+            .unwrap_or_else(|| defaults.value_or(key.name, key.default))
             .trim()
     }
 }

@@ -1,7 +1,7 @@
 //! The configs of streams groups (KIP-1071).
 
 use super::valid_value::{ConfigKind, Valid, list_items};
-use super::{ConfigKey, MetadataImage};
+use super::{BrokerDefaults, ConfigKey, MetadataImage};
 
 pub static GROUP_KEYS: &[&ConfigKey] = &[
     &RECOVERY_LAG,
@@ -96,25 +96,25 @@ pub struct StreamsConfig {
 
 impl MetadataImage {
     /// The configs of a streams group, which needn't exist.
-    pub fn streams_config(&self, group: &str) -> StreamsConfig {
-        let text = |key| self.group_value(group, key);
+    pub fn streams_config(&self, group: &str, defaults: &BrokerDefaults) -> StreamsConfig {
+        let text = |key| self.group_value(group, key, defaults);
         StreamsConfig {
-            initial_delay_ms: self.group_number(group, &INITIAL_DELAY).into(),
+            initial_delay_ms: self.group_number(group, &INITIAL_DELAY, defaults).into(),
             standby_replicas: text(&STANDBY_REPLICAS).parse().unwrap_or(0),
             rack_tags: list_items(text(&RACK_TAGS))
                 .into_iter()
                 .map(Into::into)
                 .collect(),
-            offset_interval_ms: self.group_number(group, &OFFSET_INTERVAL),
+            offset_interval_ms: self.group_number(group, &OFFSET_INTERVAL, defaults),
             recovery_lag: text(&RECOVERY_LAG).parse().unwrap_or(i64::MAX),
         }
     }
 
     /// A streams group's session timeout and heartbeat interval.
-    pub(crate) fn streams_timing_ms(&self, group: &str) -> (i32, i32) {
+    pub(crate) fn streams_timing_ms(&self, group: &str, defaults: &BrokerDefaults) -> (i32, i32) {
         (
-            self.group_number(group, &SESSION_TIMEOUT),
-            self.group_number(group, &HEARTBEAT_INTERVAL),
+            self.group_number(group, &SESSION_TIMEOUT, defaults),
+            self.group_number(group, &HEARTBEAT_INTERVAL, defaults),
         )
     }
 }

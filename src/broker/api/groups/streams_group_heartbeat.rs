@@ -62,7 +62,10 @@ async fn heartbeat(
     }
     Ok(response(
         answer,
-        &context.cluster.image().streams_config(&id),
+        &context
+            .cluster
+            .image()
+            .streams_config(&id, &context.replicas.settings.defaults),
     ))
 }
 

@@ -27,6 +27,7 @@ async fn prepare(
     session.require(Operation::Read, Resource::topic(&request.topic))?;
     let (cluster, group) = (&context.cluster, Arc::<str>::from(request.group_id));
     let image = cluster.controller.current_image().await?;
+    let defaults = &context.replicas.settings.defaults;
     let is_unset = |name: &str| !image.group_configs(&group).contains_key(name);
     // During an upgrade, the other configs are better than none.
     let is_supported =
@@ -42,13 +43,15 @@ async fn prepare(
     };
     if !changes.changes.is_empty() && !has_started(context, &group).await? {
         // Another name, or an existing topic, may belong to others.
-        if is_unset(DEAD_LETTER_TOPIC_CONFIG) && !image.may_create_dead_letter_topic_of(&group) {
+        if is_unset(DEAD_LETTER_TOPIC_CONFIG)
+            && !image.may_create_dead_letter_topic_of(&group, defaults)
+        {
             require_for_dead_letters(cluster, session, &changes)?;
         }
         change_one(cluster, session, Change::AlterGroupConfigs(vec![changes])).await?;
     }
     let image = cluster.controller.latest_image();
-    let config = image.share_config(&group);
+    let config = image.share_config(&group, defaults);
     let check = |topic| {
         image
             .check_dead_letter_topic(topic, &context.replicas.defaults())

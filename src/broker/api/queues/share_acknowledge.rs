@@ -49,7 +49,7 @@ async fn acknowledge(
         data.current_leader = leader_after(&mut leaders, data.error_code, id).unwrap_or_default();
         (id, data)
     });
-    let lock_ms = coordinators.cluster.image().share_lock_ms(&member.group);
+    let lock_ms = coordinators.shares.lock_ms(&member.group);
     session.share_sessions.note_locks(lock_ms);
     Ok(Response {
         acquisition_lock_timeout_ms: lock_ms,

@@ -83,7 +83,7 @@ impl Fetch<'_> {
                         send(coordinators, &member, &it.holder, checked),
                     ))
                 })??;
-        let lock_ms = coordinators.cluster.image().share_lock_ms(&member.group);
+        let lock_ms = coordinators.shares.lock_ms(&member.group);
         let fetched = self.acquire(&member, holder, partitions);
         let (acknowledged, fetched) = match lock_ms >= OVERLAP_LOCK_MS_MIN {
             true => tokio::join!(acknowledged, fetched),

@@ -53,10 +53,11 @@ async fn check_key_order(
     let Some(topic) = image.topic_by_name(name) else {
         return Ok(());
     };
-    for group in image
-        .configured_groups()
-        .filter(|group| image.share_config(group).orders_by_key)
-    {
+    for group in image.configured_groups().filter(|group| {
+        image
+            .share_config(group, &context.replicas.settings.defaults)
+            .orders_by_key
+    }) {
         let read = context
             .coordinators
             .shares

@@ -2,7 +2,7 @@
 
 use super::super::assignor::Assignor;
 use crate::group::GroupProtocol;
-use crate::metadata::MetadataImage;
+use crate::metadata::{BrokerDefaults, MetadataImage};
 
 pub use klamm_model::MigrationPolicy;
 
@@ -27,6 +27,8 @@ pub struct ConsumerSettings {
     pub assignors: Vec<Assignor>,
     /// `group.consumer.migration.policy`
     pub migration: MigrationPolicy,
+    /// The config file's defaults for share groups and streams groups.
+    pub defaults: BrokerDefaults,
 }
 
 /// Kafka's defaults, except for the heartbeat interval, which limits how fast a rebalance can be, and the group size.
@@ -38,6 +40,7 @@ impl Default for ConsumerSettings {
             max_size: 1_000,
             assignors: Assignor::ALL.to_vec(),
             migration: MigrationPolicy::default(),
+            defaults: BrokerDefaults::default(),
         }
     }
 }
@@ -58,8 +61,8 @@ impl ConsumerSettings {
         image: &MetadataImage,
     ) -> Timing {
         let (session_ms, heartbeat_ms) = match protocol {
-            GroupProtocol::Share => image.share_timing_ms(group),
-            GroupProtocol::Streams => image.streams_timing_ms(group),
+            GroupProtocol::Share => image.share_timing_ms(group, &self.defaults),
+            GroupProtocol::Streams => image.streams_timing_ms(group, &self.defaults),
             _ => (
                 image
                     .session_timeout_ms(group)

@@ -93,7 +93,12 @@ fn stay(
     let (member, has_changed) = update_member(draft, moment, request)?;
 
     // Nothing is refused from here on, so the transient state may change.
-    let plan = transient.plan(draft.group(), &topology, moment.image);
+    let plan = transient.plan(
+        draft.group(),
+        &topology,
+        moment.image,
+        &moment.settings.defaults,
+    );
     if has_stopped(&before) {
         transient.shutdown_by = None;
     }

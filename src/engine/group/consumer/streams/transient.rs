@@ -9,7 +9,7 @@ use super::{
 use crate::group::consumer::ConsumerState;
 use crate::group::consumer::subscription::Fnv;
 use crate::group::{ConsumerHeartbeatRequest, GroupId, JOIN_EPOCH, MemberId, Partitions};
-use crate::metadata::{MetadataImage, StreamsConfig};
+use crate::metadata::{BrokerDefaults, MetadataImage, StreamsConfig};
 use klamm_model::Uptime;
 
 /// How many reported offsets a group keeps for each of its tasks, on average.
@@ -38,10 +38,15 @@ pub(super) struct Plan {
 }
 
 impl Plan {
-    fn new(group: &GroupId, topology: &Arc<Topology>, image: &MetadataImage) -> Plan {
+    fn new(
+        group: &GroupId,
+        topology: &Arc<Topology>,
+        image: &MetadataImage,
+        defaults: &BrokerDefaults,
+    ) -> Plan {
         let (layout, config) = (
             Layout::of(topology, image),
-            image.streams_config(group.as_str()),
+            image.streams_config(group.as_str(), defaults),
         );
         let mut hash = Fnv::EMPTY;
         for count in layout.iter().flat_map(|it| it.partitions.values()) {
@@ -76,12 +81,13 @@ impl Transient {
         group: &GroupId,
         topology: &Arc<Topology>,
         image: &MetadataImage,
+        defaults: &BrokerDefaults,
     ) -> Arc<Plan> {
         self.plan.take_if(|it| {
             it.image_version != image.version() || !Arc::ptr_eq(&it.topology, topology)
         });
         self.plan
-            .get_or_insert_with(|| Arc::new(Plan::new(group, topology, image)))
+            .get_or_insert_with(|| Arc::new(Plan::new(group, topology, image, defaults)))
             .clone()
     }
 
