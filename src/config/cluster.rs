@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize, Serializer};
 
-use super::checks::{key, require};
+use super::checks::{TIMEOUT_MS_MAX, key, require};
 use super::listeners::host_and_port;
 use super::{Config, ConfigError, text_file};
 use klamm_model::{BrokerId, host_port, join};
@@ -31,6 +31,10 @@ const VOTER_COUNTS: [usize; 3] = [1, 3, 5];
 const DEFAULT_VOTERS: usize = 3;
 /// A session must survive the loss of a heartbeat.
 const HEARTBEATS_PER_SESSION_MIN: u64 = 2;
+/// With less, a slow sync would take a follower out of the ISR.
+const REPLICA_LAG_MS_MIN: u64 = 1_000;
+/// Kafka's ids have 22 bytes.
+const KAFKA_ID_BYTES_MAX: usize = 255;
 
 section! {
     /// `[cluster]`: the nodes of the cluster. Without `nodes` this node founds a cluster by itself.
@@ -45,12 +49,16 @@ section! {
         secret: Option<Secret> = None,
         /// The file that holds the secret, instead of `secret`.
         secret_file: Option<PathBuf> = None,
+        /// The cluster id that Kafka's clients are told. Nodes keep using the generated one, which is unique.
+        kafka_id: Option<String> = None,
         /// KIP-631's `broker.heartbeat.interval.ms`.
         broker_heartbeat_interval_ms: u64 = 100,
         /// KIP-631's `broker.session.timeout.ms`: a broker that is silent for longer is fenced.
         broker_session_timeout_ms: u64 = 1_000,
         /// A node that takes at least this long, and three times as long as its peers, is slow. 0 turns that off.
         slow_node_ms: u32 = 100,
+        /// Kafka's `replica.lag.time.max.ms`: a follower that is behind for longer leaves the ISR.
+        replica_lag_time_max_ms: u64 = 10_000,
         /// Kafka's `replica.selector.class`.
         replica_selector: ReplicaSelector = ReplicaSelector::Leader,
         /// Whether a new cluster balances itself, until the dynamic config `balance.mode` is set.
@@ -244,6 +252,12 @@ pub(super) fn validate(config: &Config) -> Result<(), ConfigError> {
     let cluster = &config.cluster;
     key!(cluster.broker_heartbeat_interval_ms).interval()?;
     key!(cluster.broker_session_timeout_ms).interval()?;
+    key!(cluster.replica_lag_time_max_ms).between(REPLICA_LAG_MS_MIN, TIMEOUT_MS_MAX)?;
+    require(
+        (cluster.kafka_id.as_ref()).is_none_or(|id| (1..=KAFKA_ID_BYTES_MAX).contains(&id.len())),
+        "cluster.kafka_id",
+        format!("must have 1 to {KAFKA_ID_BYTES_MAX} bytes"),
+    )?;
     key!(cluster.balance_interval_ms).interval()?;
     key!(cluster.balance_dead_after_ms).at_least(1)?;
     key!(cluster.balance_disk_percent_max).between(1, 100)?;

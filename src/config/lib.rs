@@ -26,6 +26,7 @@ pub use connect::{Connect, List};
 pub use console::ConsoleMode;
 pub use groups::{ConsumerAssignor, ConsumerAssignors, Groups, MigrationPolicy};
 pub use hosts::{Host, Hosts};
+pub use initial_topics::{InitialTopic, InitialTopics};
 pub use listeners::{
     FRAME_OVERHEAD_BYTES, HttpListener, Listener, Listeners, PEER_FRAME_BYTES_MAX, PeerListener,
     Protocol,
@@ -63,6 +64,7 @@ mod connect;
 mod console;
 mod groups;
 mod hosts;
+mod initial_topics;
 mod listeners;
 mod load;
 mod log;
@@ -137,6 +139,10 @@ section! {
         min_insync_replicas: i32 = 1,
         /// Whether a metadata request for an unknown topic creates it.
         auto_create_topics_enable: bool = true,
+        /// Whether clients may delete topics.
+        delete_topic_enable: bool = true,
+        /// Topics that the node creates when it starts, unless they exist.
+        create: InitialTopics = InitialTopics::default(),
         /// The most partitions in the cluster. 0 derives it from the controller's memory.
         partitions_max: usize = 0,
     }

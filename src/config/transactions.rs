@@ -14,6 +14,8 @@ section! {
         max_timeout_ms: i32 = 900_000,
         /// How long a transactional id is kept after its last use.
         id_expiration_ms: i32 = 604_800_000,
+        /// How long a partition remembers an idempotent producer after its last batch.
+        producer_id_expiration_ms: i32 = 86_400_000,
         /// The number of partitions with which `__transaction_state` is created.
         state_log_num_partitions: i32 = 50,
         /// The replication factor with which it is created, or the number of nodes if that is lower.
@@ -26,6 +28,7 @@ section! {
 pub(super) fn validate(transactions: &Transactions) -> Result<(), ConfigError> {
     key!(transactions.max_timeout_ms).at_least(1)?;
     key!(transactions.id_expiration_ms).at_least(1)?;
+    key!(transactions.producer_id_expiration_ms).at_least(1)?;
     key!(transactions.state_log_num_partitions).between(1, INTERNAL_PARTITIONS_MAX)?;
     key!(transactions.state_log_replication_factor).at_least(1)?;
     key!(transactions.state_log_min_isr).at_least(1)

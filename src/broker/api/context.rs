@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
+use crate::Session;
 use crate::ShareSessions;
 use crate::activity::Activity;
 use crate::produce::SchemaValidator;
@@ -26,6 +27,7 @@ use klamm_engine::group;
 use klamm_engine::metadata::broker_configs::StaticConfig;
 use klamm_engine::metadata::{BrokerDefaults, MetadataImage, VERSION_OF_TRANSACTIONS};
 use klamm_model::{BrokerId, ClusterId, ErrorCode, Refusal, TopicName, Uptime};
+use klamm_protocol::Encoding;
 use klamm_security::Security;
 
 /// The parts of the broker that requests use. All connections share it, and the dispatcher hands most handlers just
@@ -57,6 +59,8 @@ pub struct Cluster {
     pub node: BrokerId,
     /// Requests that are meant for another cluster are refused.
     pub id: ClusterId,
+    /// The id for Kafka's clients: `cluster.kafka_id`, or else the same.
+    pub kafka_id: ClusterId,
     /// The start of this process, for its uptime.
     pub started: Uptime,
     /// The committed metadata, as far as this node has received it.
@@ -115,6 +119,8 @@ pub struct Coordinators {
 pub struct ApiSettings {
     /// `topics.auto_create_topics_enable`.
     pub auto_create_topics: bool,
+    /// `topics.delete_topic_enable`.
+    pub deletes_topics: bool,
     /// The maximum size of a batch that fits in a frame to followers and consumers. A topic's limit may be higher.
     pub batch_bytes_max: usize,
     /// The default of the topics' `max.message.bytes`: `log.message_max_bytes`, up to `batch_bytes_max`.
@@ -130,6 +136,19 @@ pub struct ApiSettings {
 }
 
 impl Cluster {
+    /// The id by which this client knows the cluster.
+    pub(crate) fn id_for(&self, session: &Session) -> &str {
+        match session.listener.encoding {
+            Encoding::Kafka => &self.kafka_id.0,
+            Encoding::MessagePack => &self.id.0,
+        }
+    }
+
+    /// Whether a request that names this id is meant for this cluster.
+    pub(crate) fn has_id(&self, id: &str) -> bool {
+        id == self.id.0 || id == self.kafka_id.0
+    }
+
     /// The current metadata.
     pub fn image(&self) -> Arc<MetadataImage> {
         self.images.borrow().clone()

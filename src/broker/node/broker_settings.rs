@@ -63,7 +63,7 @@ const SETTINGS: &[Setting] = &[
     Setting {
         name: "delete.topic.enable",
         kind: ConfigKind::Boolean,
-        value: |_| text(true),
+        value: |c| text(c.topics.delete_topic_enable),
         doc: "Whether topics can be deleted.",
     },
     Setting {
@@ -217,6 +217,12 @@ const SETTINGS: &[Setting] = &[
         doc: "The number of replicas with which __consumer_offsets is created. It is lower if there are fewer nodes.",
     },
     Setting {
+        name: "producer.id.expiration.ms",
+        kind: ConfigKind::Int,
+        value: |c| text(c.transactions.producer_id_expiration_ms),
+        doc: "The time after which a partition forgets an inactive producer.",
+    },
+    Setting {
         name: "queued.max.request.bytes",
         kind: ConfigKind::Long,
         value: |c| text(request_bytes_max(&c.listeners)),
@@ -227,6 +233,12 @@ const SETTINGS: &[Setting] = &[
         kind: ConfigKind::Boolean,
         value: |c| text(c.remote.url.is_some()),
         doc: "Whether the broker has a bucket.",
+    },
+    Setting {
+        name: "replica.lag.time.max.ms",
+        kind: ConfigKind::Long,
+        value: |c| text(c.cluster.replica_lag_time_max_ms),
+        doc: "The time after which a follower that is behind isn't in sync any more.",
     },
     Setting {
         name: "socket.request.max.bytes",

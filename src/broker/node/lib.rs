@@ -12,6 +12,7 @@ mod certificate;
 mod cleaner;
 mod coordinators;
 mod error;
+mod initial_topics;
 mod integrity;
 mod invitation;
 mod links;

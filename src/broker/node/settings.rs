@@ -20,12 +20,6 @@ use klamm_engine::supervision::SleepSettings;
 use klamm_model::BrokerId;
 use klamm_storage::log::TailCache;
 
-/// The time after which a follower that is behind isn't in sync any more: Kafka's `replica.lag.time.max.ms`. Kafka's
-/// default is longer, since its followers fetch.
-const REPLICA_LAG_MAX: Duration = Duration::from_secs(10);
-/// The time after which an inactive producer is forgotten: Kafka's `producer.id.expiration.ms`.
-const PRODUCER_EXPIRATION_MS: i64 = 24 * 60 * 60 * 1000;
-
 pub fn partition_settings(config: &Config) -> PartitionSettings {
     PartitionSettings {
         keep: LogKeeperSettings {
@@ -41,9 +35,9 @@ pub fn partition_settings(config: &Config) -> PartitionSettings {
             awake_max: open_logs_max(config),
         },
         mailbox_capacity: config.actors.partition_mailbox_capacity,
-        replica_lag_max: REPLICA_LAG_MAX,
+        replica_lag_max: Duration::from_millis(config.cluster.replica_lag_time_max_ms),
         replica_selector: config.cluster.replica_selector,
-        producer_expiration_ms: PRODUCER_EXPIRATION_MS,
+        producer_expiration_ms: config.transactions.producer_id_expiration_ms.into(),
         backs_up: config.remote.backup_key_file.is_some(),
         direct_io: direct_io(config),
         sendfile: config.log.sendfile,
@@ -64,6 +58,7 @@ fn direct_io(config: &Config) -> DirectIo {
 pub fn api_settings(config: &Config, defaults: BrokerDefaults) -> ApiSettings {
     ApiSettings {
         auto_create_topics: config.topics.auto_create_topics_enable,
+        deletes_topics: config.topics.delete_topic_enable,
         batch_bytes_max: largest_batch(config),
         message_max_bytes: config.log.message_max_bytes.min(largest_batch(config)),
         defaults,

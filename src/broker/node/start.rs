@@ -25,7 +25,7 @@ use super::settings::{
     partition_settings, slowness_threshold,
 };
 use super::stray_logs::remove_stray_logs;
-use super::{Node, NodeError, Versions, audit, integrity, local_client};
+use super::{Node, NodeError, Versions, audit, initial_topics, integrity, local_client};
 use klamm_actors::balance::{Balancing, LoadReporter};
 use klamm_actors::client_sockets::ClientSockets;
 use klamm_actors::controller::{
@@ -107,6 +107,7 @@ impl Node {
         remove_stray_logs(&image, &data_dir, &logs, node, member.incarnation);
         warn_of_overrides(&defaults.as_of(&image, Some(node)));
         let resources = member.start_replicas(data_dir, logs, &control, defaults)?;
+        initial_topics::create_missing(&member.config, &control.controller, &member.raft).await?;
         member.start_balancing(control.balancing.clone());
         let tiers = member.start_tiers(&resources, archive).await;
         let own_security = security.own_client(&member.config);
@@ -510,6 +511,7 @@ impl Member {
         let cluster = Arc::new(Cluster {
             node: config.node.id,
             id: self.cluster_id.clone(),
+            kafka_id: (config.cluster.kafka_id.clone()).map_or(self.cluster_id.clone(), ClusterId),
             started: Uptime::now(),
             images: self.raft.image(),
             controller: resources.controller.clone(),

@@ -40,7 +40,7 @@ fn check_destination(cluster: &Cluster, request: &Request) -> ErrorCode {
     match (&request.cluster_id, request.node_id) {
         (None, NO_NODE) => ErrorCode::None,
         (None, _) | (Some(_), NO_NODE) => ErrorCode::InvalidRequest,
-        (Some(id), node) if *id == cluster.id.0 && node == cluster.node.0 => ErrorCode::None,
+        (Some(id), node) if cluster.has_id(id) && node == cluster.node.0 => ErrorCode::None,
         _ => ErrorCode::RebootstrapRequired,
     }
 }

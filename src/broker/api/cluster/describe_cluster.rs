@@ -38,7 +38,7 @@ pub async fn answer(cluster: &Cluster, request: Request, session: &Session) -> R
     });
     Response {
         error_code: ErrorCode::None,
-        cluster_id: cluster.id.0.clone(),
+        cluster_id: cluster.id_for(session).to_owned(),
         controller_id: cluster.controller.active_broker(),
         brokers: brokers.collect(),
         cluster_authorized_operations: authorized_operations::of_cluster(

@@ -23,8 +23,8 @@ pub fn voter_key(
     cluster_id: Option<&str>,
     (id, directory): (BrokerId, DirectoryId),
 ) -> Result<VoterKey, Refusal> {
-    let own = &cluster.id.0;
-    if let Some(requested) = cluster_id.filter(|requested| requested != own) {
+    let own = cluster.id_for(session);
+    if let Some(requested) = cluster_id.filter(|requested| !cluster.has_id(requested)) {
         let message =
             format!("The given id \"{requested}\" doesn't match the cluster id \"{own}\"");
         return Err(Refusal::new(ErrorCode::InconsistentClusterId, message));

@@ -270,7 +270,7 @@ pub(super) fn isolation_of(level: i8) -> Isolation {
 /// Checks that the request comes from a consumer, and is meant for this cluster. Klamm's followers don't fetch, so a
 /// request of a follower comes from a foreign broker.
 fn check(replicas: &Replicas, request: &Request) -> Result<(), ErrorCode> {
-    let is_foreign = |id: &String| *id != replicas.cluster.id.0;
+    let is_foreign = |id: &String| !replicas.cluster.has_id(id);
     if request.cluster_id.as_ref().is_some_and(is_foreign) {
         return Err(ErrorCode::InconsistentClusterId);
     }

@@ -28,6 +28,10 @@ pub async fn answer(replicas: &Replicas, request: Request, session: &Session) ->
     let image = cluster.image();
     let mut requested = distinct(request.topics);
     let refs = requested.iter_mut().map(|requested| {
+        if !replicas.settings.deletes_topics {
+            let message = "Topic deletion is disabled (topics.delete_topic_enable).";
+            return Err(Refusal::new(ErrorCode::TopicDeletionDisabled, message));
+        }
         let topic = topic_ref(&image, requested)?;
         match &topic {
             TopicRef::Name(name) => check_name(session, &image, name)?,

@@ -82,7 +82,7 @@ pub async fn answer(context: &ApiContext, mut request: Request, session: &Sessio
             request.include_cluster_authorized_operations,
         ),
         brokers: brokers(&image, &still_listed, session.listener.name),
-        cluster_id: context.cluster.id.0.clone(),
+        cluster_id: context.cluster.id_for(session).to_owned(),
         controller_id: context.cluster.controller.active_broker(),
         topics,
         ..Default::default()
