@@ -112,6 +112,7 @@ fn wire_type(rust: &str) -> String {
         "BrokerId" | "LeaderEpoch" => "int32".into(),
         "Offset" | "Timestamp" => "int64".into(),
         "ErrorCode" => "int16: error code".into(),
+        "Pinning" => "int8".into(),
         "u16" | "u32" | "u64" => format!("uint{}", &rust[1..]),
         "i8" | "i16" | "i32" | "i64" => format!("int{}", &rust[1..]),
         "f64" => "float64".into(),

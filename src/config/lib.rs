@@ -31,11 +31,11 @@ pub use listeners::{
     FRAME_OVERHEAD_BYTES, HttpListener, Listener, Listeners, PEER_FRAME_BYTES_MAX, PeerListener,
     Protocol,
 };
-pub use load::ConfigError;
+pub use load::{ConfigError, environment};
 pub use log::{DirectIo, Evict, FlushPolicy, Log, TimestampType};
 pub use remote::{BucketUrl, Cloud, CredentialSource, Remote, StoreOptions};
 pub use security::{Authentication, Authorization, OAuth, Security, SuperUsers, Tls, TlsMode};
-pub use settings::{Settings, without_defaults};
+pub use settings::{Settings, to_toml, without_defaults};
 pub use transactions::Transactions;
 pub use users::Users;
 

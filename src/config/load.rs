@@ -64,11 +64,12 @@ impl Config {
     /// Reads the defaults, then `file` if there is one, then this process's environment. Also reads
     /// the file in `cluster.secret_file`.
     pub fn load(file: Option<&Path>) -> Result<Config, ConfigError> {
-        let environment = std::env::vars_os().filter_map(|(key, value)| {
-            Some((key.into_string().ok()?, value.to_string_lossy().into()))
-        });
-        let text = file.map(read).transpose()?;
-        let parsed = Config::parse(text.as_deref(), environment);
+        Config::load_text(file.map(read).transpose()?.as_deref(), file)
+    }
+
+    /// Like [`Config::load`], with TOML that stands for the contents of `file`.
+    pub fn load_text(text: Option<&str>, file: Option<&Path>) -> Result<Config, ConfigError> {
+        let parsed = Config::parse(text, environment());
         let mut config = parsed.map_err(|error| match (error, file) {
             (ConfigError::Unreadable(reason), Some(path)) => ConfigError::File {
                 path: path.display().to_string(),
@@ -138,6 +139,14 @@ impl Config {
         let value = config::Config::try_from(&Config::default()).and_then(|it| it.get(name));
         value.is_ok_and(|it: Value| !matches!(it.kind, ValueKind::Table(_)))
     }
+}
+
+/// This process's variables, as far as their names are Unicode.
+pub fn environment() -> impl Iterator<Item = (String, String)> {
+    let variables = std::env::vars_os();
+    variables.filter_map(|(name, value)| {
+        Some((name.into_string().ok()?, value.to_string_lossy().into()))
+    })
 }
 
 /// The defaults, with a listener for each section of `[listeners]` that has a name of the user's choice.

@@ -27,6 +27,23 @@ pub fn without_defaults(mut settings: Settings) -> Settings {
     settings
 }
 
+/// The settings, under the headings of their sections.
+pub fn to_toml(settings: &Settings) -> String {
+    let mut lines = Vec::from_iter(
+        settings
+            .iter()
+            .filter_map(|(key, value)| Some((key.rsplit_once('.')?, value))),
+    );
+    lines.sort_by_key(|((section, _), _)| (*section != "node", *section));
+    let sections = lines.chunk_by(|(a, _), (b, _)| a.0 == b.0).map(|section| {
+        let lines = section
+            .iter()
+            .map(|((_, key), value)| format!("{key} = {value}\n"));
+        format!("[{}]\n{}", section[0].0.0, String::from_iter(lines))
+    });
+    Vec::from_iter(sections).join("\n")
+}
+
 fn flatten(path: &mut Vec<String>, value: Value, settings: &mut Settings) {
     match value {
         Value::Null => {}

@@ -69,7 +69,7 @@ pub fn check(config: &Config) -> Result<(), NodeError> {
     DataDir::check_not_foreign(&config.node.data_dir)?;
     security::authentication(config)?;
     certificate::check(config)?;
-    broker_settings::broker_defaults(config).map_err(NodeError::Defaults)?;
+    check_defaults(config)?;
     if let Some(archive) = Archive::open(&config.remote).map_err(NodeError::Remote)? {
         if let Ok(Some(BucketUrl::Directory(path))) = config.remote.bucket_url()
             && matches!(path.try_exists(), Ok(false))
@@ -85,6 +85,12 @@ pub fn check(config: &Config) -> Result<(), NodeError> {
             .map_err(|error| NodeError::Remote(error.to_string()))?;
     }
     Ok(())
+}
+
+/// Checks the config's defaults for topics and groups, which needs no file.
+pub fn check_defaults(config: &Config) -> Result<(), NodeError> {
+    let defaults = broker_settings::broker_defaults(config);
+    defaults.map(drop).map_err(NodeError::Defaults)
 }
 
 /// A broker in the current actix system.

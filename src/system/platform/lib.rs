@@ -191,6 +191,16 @@ pub trait Platform: Sync {
 
     /// The resident memory of a process.
     fn rss_kib(&self, process_id: u32) -> Option<u64>;
+
+    /// The name of this machine or container, if the system tells it.
+    fn host_name(&self) -> Option<String> {
+        None
+    }
+
+    /// Whether something, such as a container's volume, is known to be mounted at this path, which has no spaces.
+    fn is_mount_point(&self, _path: &str) -> bool {
+        false
+    }
 }
 
 /// The calls of the system that this process runs on.

@@ -331,6 +331,16 @@ impl Platform for Linux {
     fn rss_kib(&self, process_id: u32) -> Option<u64> {
         kib_of(&process_file(process_id, "status")?, "VmRSS:")
     }
+
+    fn host_name(&self) -> Option<String> {
+        let name = fs::read_to_string("/proc/sys/kernel/hostname").ok()?;
+        Some(name.trim().to_owned())
+    }
+
+    fn is_mount_point(&self, path: &str) -> bool {
+        let mounts = fs::read_to_string("/proc/self/mounts").unwrap_or_default();
+        (mounts.lines()).any(|mount| mount.split(' ').nth(1) == Some(path))
+    }
 }
 
 fn cached_pages(file: &File, range: &Range<u64>) -> Option<u64> {

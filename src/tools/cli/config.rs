@@ -2,6 +2,7 @@
 
 mod alter;
 mod check;
+mod import;
 mod log_level;
 mod show;
 
@@ -18,6 +19,8 @@ pub use show::source_name;
 pub enum Command {
     /// Check the config file and the environment as a start would, and print their settings. Secrets are hidden
     Check(check::Args),
+    /// Print the TOML that stands for Kafka's server.properties, or for the variables of its images
+    Import(import::Args),
     /// Show the settings of brokers or of a group that can be changed at run time
     #[command(visible_aliases = ["get", "ls"], aliases = ["list", "describe"])]
     Show(show::Args),
@@ -64,6 +67,7 @@ impl Owner {
 pub fn run(command: Command) -> Result<(), CliError> {
     match command {
         Command::Check(args) => check::run(args),
+        Command::Import(args) => import::run(args),
         Command::Show(args) => block_on(show::run(args)),
         Command::Set(args) => block_on(alter::set(args)),
         Command::Reset(args) => block_on(alter::reset(args)),

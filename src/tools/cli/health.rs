@@ -8,9 +8,9 @@ use klamm_config::TlsMode;
 use klamm_rest::{Endpoint, Request};
 use klamm_transport::ClientTls;
 
+use super::config_file::ConfigFile;
 use super::error::CliError;
 use super::output::print;
-use super::server::ConfigFile;
 
 /// Exit with 0 if the broker on this machine is ready
 ///

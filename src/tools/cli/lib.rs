@@ -13,6 +13,7 @@ mod client_files;
 mod cluster;
 mod completions;
 mod config;
+mod config_file;
 mod connect;
 mod consume;
 mod dev;

@@ -9,9 +9,9 @@ use serde::Serialize;
 use tokio::runtime::Handle;
 
 use super::PROGRESS_INTERVAL;
+use crate::config_file::ConfigFile;
 use crate::error::CliError;
 use crate::output::{Output, Text, counted, inform, partitions, size, warn};
-use crate::server::ConfigFile;
 use klamm_inspect::units;
 use klamm_model::{ClusterId, PartitionId, Timestamp};
 use klamm_remote::{Archive, Backup, BucketError, Depth, ObjectName, Reader};

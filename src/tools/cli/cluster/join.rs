@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf, absolute};
 
 use klamm_config::{
     BucketUrl, Config, ConfigError, CredentialSource, GENERATED_SECRET_FILE, Host, Listener,
-    Remote, Secret, Settings, StoreOptions,
+    Remote, Secret, StoreOptions, to_toml,
 };
 use klamm_model::plural;
 use klamm_node::{Invitation, request_invitation};
@@ -120,7 +120,7 @@ fn write_config(args: &Args) -> Result<PathBuf, CliError> {
     let settings = node.settings(invitation)?;
     let text = format!(
         "# Node {id} of the cluster {cluster}. Keep this file private: it gives access to the cluster.\n\n{}",
-        toml(&settings)
+        to_toml(&settings)
     );
     let config = Config::parse(Some(&text), [])?;
     let is_local = |(_, listener): (_, &Listener)| listener.bind.is_loopback();
@@ -235,21 +235,4 @@ fn secret(file: Option<&Path>) -> Result<Secret, CliError> {
              {GENERATED_SECRET_FILE} in the first node's data directory"
         ))),
     }
-}
-
-/// The settings, under the headings of their sections.
-fn toml(settings: &Settings) -> String {
-    let mut lines = Vec::from_iter(
-        settings
-            .iter()
-            .filter_map(|(key, value)| Some((key.rsplit_once('.')?, value))),
-    );
-    lines.sort_by_key(|((section, _), _)| (*section != "node", *section));
-    let sections = lines.chunk_by(|(a, _), (b, _)| a.0 == b.0).map(|section| {
-        let lines = section
-            .iter()
-            .map(|((_, key), value)| format!("{key} = {value}\n"));
-        format!("[{}]\n{}", section[0].0.0, String::from_iter(lines))
-    });
-    Vec::from_iter(sections).join("\n")
 }

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::io::stdin;
 
+use crate::config_file::ConfigFile;
 use crate::connection::block_on;
 use crate::error::CliError;
 use crate::output::{inform, named, partitions, print};
-use crate::server::{ConfigFile, failed};
+use crate::server::failed;
 use klamm_model::BrokerId;
 use klamm_node::{Branch, OfflineCopy, Remains, StoppedNode};
 

@@ -1,8 +1,9 @@
 //! `klamm cluster relocate`: tells a stopped node the new addresses of all nodes.
 
+use crate::config_file::ConfigFile;
 use crate::error::CliError;
 use crate::output::print;
-use crate::server::{ConfigFile, failed};
+use crate::server::failed;
 use klamm_config::ClusterNodes;
 
 #[derive(Debug, clap::Args)]

@@ -2,9 +2,9 @@
 
 use klamm_config::without_defaults;
 
+use crate::config_file::ConfigFile;
 use crate::error::CliError;
 use crate::output::{Output, Text, start_logging};
-use crate::server::ConfigFile;
 
 #[derive(Debug, clap::Args)]
 pub struct Args {

@@ -12,6 +12,7 @@ use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 use klamm_platform::platform;
 
 use super::settings::Settings;
+use crate::config_file::KAFKA_ENV_VARIABLE;
 use crate::error::CliError;
 
 /// Dropping it kills the process.
@@ -60,6 +61,7 @@ impl NodeProcess {
         command
             .arg("server")
             .env_remove("NOTIFY_SOCKET")
+            .env_remove(KAFKA_ENV_VARIABLE)
             // Ctrl-C must not reach it, since the user's command may need it to shut down.
             .process_group(0)
             .stdin(Stdio::null())

@@ -207,7 +207,7 @@ mod tests {
             seed: "two:7170".parse().unwrap(),
             shares_machine,
         };
-        let text = super::super::toml(&node.settings(invitation).unwrap());
+        let text = klamm_config::to_toml(&node.settings(invitation).unwrap());
         Config::parse(Some(&text), []).unwrap()
     }
 
