@@ -12,18 +12,27 @@ strange_groups=('say "cheese"' 'back\slash\n' 'ends with \' $'two\nlines' 'Fäss
 dashboard_names=(
     # Grafana's board 7589 and Strimzi's exporter board
     kafka_brokers
+    kafka_broker_info
     kafka_topic_partitions
     kafka_topic_partition_{current_offset,oldest_offset,in_sync_replica,leader,leader_is_preferred,replicas}
     kafka_topic_partition_under_replicated_partition
     kafka_consumergroup_{current_offset,current_offset_sum,lag,lag_sum,members}
     # Strimzi's broker board
     kafka_server_brokertopicmetrics_{messagesin,bytesin,bytesout,{total,failed}{produce,fetch}requests}_total
-    kafka_server_replicamanager_{leadercount,partitioncount,underreplicatedpartitions}
-    kafka_controller_kafkacontroller_{activecontrollercount,offlinepartitionscount}
+    kafka_server_replicamanager_{leadercount,partitioncount,underreplicatedpartitions,offlinereplicacount,isr{shrinks,expands}_total}
+    kafka_controller_kafkacontroller_{activecontrollercount,offlinepartitionscount,fencedbrokercount}
+    kafka_controller_controllerstats_uncleanleaderelections_total
+    kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent
+    kafka_server_socket_server_metrics_connection_count
     kafka_cluster_partition_{underminisr,atminisr,replicascount}
     kafka_log_log_size
     kafka_network_socketserver_networkprocessoravgidle_percent
     process_open_fds
+    # Strimzi's KRaft board
+    kafka_server_raftmetrics_{current_{epoch,leader,state},high_watermark,log_end_offset}
+    # Strimzi's alerts
+    kafka_server_replicamanager_underminisrpartitioncount
+    kafka_log_logmanager_offlinelogdirectorycount
 )
 
 check_metrics() {
@@ -36,7 +45,7 @@ check_metrics() {
     start_prometheus
     check promtool "$version" 'parses `/metrics` with strange topic and group names, and has no remark on a `klamm_*` metric' metrics_parse
     check Prometheus "$version" 'scrapes the broker, and reads group names with quotes, backslashes, newlines and non-ASCII text unchanged' metrics_scraped
-    check Prometheus "$version" "finds the metrics for Grafana's board 7589 and for Strimzi's exporter and broker boards" metrics_of_dashboards
+    check Prometheus "$version" "finds the metrics for Grafana's board 7589 and for Strimzi's boards and alerts" metrics_of_dashboards
     check Prometheus "$version" "returns data for every query of \`$board\`" metrics_of_our_board
     stop $prometheus_pid
     prometheus_pid=

@@ -19,7 +19,7 @@ pub fn series(worker: &Worker) -> Vec<Series> {
     }
 }
 
-fn statuses(worker: &Worker) -> [Series; 5] {
+fn statuses(worker: &Worker) -> [Series; 6] {
     let (state, cluster) = (worker.store.known(), worker.membership());
     let mut connectors = Series::gauge(
         "kafka_connect_connector_status",
@@ -33,6 +33,10 @@ fn statuses(worker: &Worker) -> [Series; 5] {
         "klamm_connector_task_degraded",
         "1 if the task runs, but has a warning",
     );
+    let mut failed = Series::gauge(
+        "kafka_connect_worker_connector_failed_task_count",
+        "Tasks of the connector that have failed",
+    );
     let (mut connector_count, mut task_count) = (0, 0);
     let is_mine = |status: &Status| state.reporter(status, &cluster) == cluster.me;
     let label = |status: &Status| format!("{:?}", status.state).to_lowercase();
@@ -45,6 +49,7 @@ fn statuses(worker: &Worker) -> [Series; 5] {
             connector_count += usize::from(status.node == cluster.me);
         }
         let all = state.task_statuses(name, &cluster).into_iter().enumerate();
+        let mut failed_count = 0;
         for (number, status) in all.filter(|(_, status)| is_mine(status)) {
             let (number, label) = (number.to_string(), label(&status));
             tasks.add(
@@ -57,12 +62,15 @@ fn statuses(worker: &Worker) -> [Series; 5] {
                 i64::from(is_degraded),
             );
             task_count += usize::from(status.node == cluster.me);
+            failed_count += usize::from(label == "failed");
         }
+        failed.add(&Labels::new(&[("connector", name)]), failed_count);
     }
     [
         connectors,
         tasks,
         degraded,
+        failed,
         Series::single(
             "kafka_connect_worker_connector_count",
             "Connectors on this node",

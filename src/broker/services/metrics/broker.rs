@@ -112,15 +112,29 @@ pub fn totals(replicas: &Replicas) -> Vec<Series> {
         .partitions()
         .filter(|replica| replica.role().is_some())
         .count();
+    // A topic's config is in the directory, which has all topics that are led here.
+    let (mut under_min, mut at_min) = (0, 0);
+    for (_, local) in directory.topics() {
+        let topic = image.topic(local.id);
+        let partitions = topic.iter().flat_map(|topic| &topic.partitions);
+        for partition in partitions.filter(|partition| partition.leader == replicas.cluster.node) {
+            let min = partition.min_in_sync(local.config.min_insync_replicas);
+            under_min += usize::from(partition.isr.len() < min);
+            at_min += usize::from(partition.isr.len() == min);
+        }
+    }
+    let fenced = image.brokers().filter(|broker| broker.is_fenced()).count();
     let leaderless = if is_controller {
         led_by(BrokerId::NONE).count()
     } else {
         0
     };
+    let offline = || {
+        let local = directory.partitions();
+        local.filter(|replica| replica.status().state() == State::Offline)
+    };
     // Without a successor, such a replica remains the leader in the metadata.
-    let offline_leaders = directory
-        .partitions()
-        .filter(|replica| replica.status().state() == State::Offline)
+    let offline_leaders = offline()
         .filter_map(|replica| image.partition(replica.id()))
         .filter(|partition| partition.leader == replicas.cluster.node);
     let manager = "kafka_server_replicamanager";
@@ -140,6 +154,37 @@ pub fn totals(replicas: &Replicas) -> Vec<Series> {
             &format!("{manager}_underreplicatedpartitions"),
             "Partitions led here with a replica that is not in sync",
             behind.count(),
+        ),
+        Series::single(
+            &format!("{manager}_underminisrpartitioncount"),
+            "Partitions led here with fewer replicas in sync than acks=all needs",
+            under_min,
+        ),
+        Series::single(
+            &format!("{manager}_atminisrpartitioncount"),
+            "Partitions led here with exactly as many replicas in sync as acks=all needs",
+            at_min,
+        ),
+        Series::single(
+            &format!("{manager}_offlinereplicacount"),
+            "Replicas on this broker whose log is offline",
+            offline().count(),
+        ),
+        // Kafka gives up a whole directory after a disk error, and Klamm only the log that had the error.
+        Series::single(
+            "kafka_log_logmanager_offlinelogdirectorycount",
+            "1 if a log in the data directory is offline, otherwise 0",
+            usize::from(offline().next().is_some()),
+        ),
+        Series::single(
+            &format!("{controller}_activebrokercount"),
+            "Brokers that are not fenced",
+            image.brokers().len() - fenced,
+        ),
+        Series::single(
+            &format!("{controller}_fencedbrokercount"),
+            "Brokers that are fenced",
+            fenced,
         ),
         Series::single(
             &format!("{controller}_activecontrollercount"),

@@ -1,14 +1,9 @@
 //! Scrubbing and repairs.
 
-use super::series::{Labels, Series};
+use super::series::Series;
 use klamm_actors::integrity::Totals;
 
 pub fn series(totals: Totals) -> [Series; 6] {
-    let counter = |name, help, count: u64| {
-        let mut series = Series::counter(name, help);
-        series.add(&Labels::NONE, count);
-        series
-    };
     [
         Series::single(
             "klamm_damaged_logs",
@@ -20,17 +15,17 @@ pub fn series(totals: Totals) -> [Series; 6] {
             "Partitions whose replicas differed when this broker last verified them",
             totals.diverged_partitions,
         ),
-        counter(
+        Series::total(
             "klamm_repaired_ranges_total",
             "Damaged ranges that were copied from other replicas",
             totals.repaired_ranges,
         ),
-        counter(
+        Series::total(
             "klamm_replaced_logs_total",
             "Damaged logs that were moved to the quarantine and copied again",
             totals.replaced_logs,
         ),
-        counter(
+        Series::total(
             "klamm_scrubbed_bytes_total",
             "Bytes of batches that the scrubber has checked",
             totals.scrubbed_bytes,

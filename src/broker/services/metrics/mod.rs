@@ -5,7 +5,7 @@
 //! | `topics` | `kafka_topic_*`, `kafka_brokers` | danielqsj/kafka_exporter |
 //! | `groups` | `kafka_consumergroup_*` | danielqsj/kafka_exporter |
 //! | `broker` | `kafka_server_*`, `kafka_controller_*`, `kafka_cluster_*`, `kafka_log_*` | Kafka's JMX metrics, as Strimzi exports them |
-//! | `threads` | `kafka_network_*` | the same |
+//! | `changes`, `quorum`, `threads` | More of these, and `kafka_network_*` | the same |
 //! | `clients` | `kafka_client_*` | KIP-714 |
 //! | `node`, `audit`, `queues`, `remote` | `klamm_*` | Klamm |
 //!
@@ -14,11 +14,13 @@
 
 mod audit;
 mod broker;
+mod changes;
 mod clients;
 mod groups;
 mod integrity;
 mod node;
 mod queues;
+mod quorum;
 mod remote;
 mod selection;
 mod series;
@@ -34,7 +36,7 @@ use axum::http::{StatusCode, header::CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use klamm_api::ApiContext;
-use klamm_model::{Caller, Operation, Resource, read_lock, write_lock};
+use klamm_model::{Caller, Operation, Resource, lock, read_lock, write_lock};
 use klamm_transport::ServerTls;
 use klamm_web::HttpError;
 use prometheus::{TEXT_FORMAT, TextEncoder};
@@ -43,6 +45,7 @@ use tokio::sync::Mutex;
 use crate::blocking::BlockingJobs;
 use crate::groups::{Groups, collect};
 use crate::{NodeHandle, Setup};
+use changes::Changes;
 use queues::Queues;
 use selection::Selection;
 use threads::ThreadLoad;
@@ -77,6 +80,7 @@ struct Metrics {
     needs: Option<Operation>,
     detail: Detail,
     threads: ThreadLoad,
+    changes: Arc<std::sync::Mutex<Changes>>,
     others: MetricSources,
     /// One scrape at a time, so that scrapes can't fill the coordinators' mailboxes.
     turn: Mutex<()>,
@@ -101,6 +105,7 @@ pub fn install(setup: &mut Setup<'_>) {
             false => Detail::Topics,
         },
         threads: ThreadLoad::new(setup.arbiters),
+        changes: Changes::install(setup),
         others: setup.metrics.clone(),
         turn: Mutex::default(),
         writer: BlockingJobs::new(1),
@@ -116,6 +121,7 @@ impl Metrics {
         context: &ApiContext,
         groups: &Groups,
         queues: &Queues,
+        quorum: Vec<Series>,
     ) -> prometheus::Result<String> {
         let mut all = topics::of_cluster(&context.cluster);
         if self.detail == Detail::Partitions {
@@ -130,7 +136,9 @@ impl Metrics {
         all.extend(broker::totals(&context.replicas));
         all.extend(integrity::series(context.replicas.integrity.totals()));
         all.extend(remote::series(&context.replicas.tiers));
-        all.push(self.threads.series());
+        all.extend(lock(&self.changes).series());
+        all.extend(quorum);
+        all.extend(self.threads.series());
         all.extend(node::series(&context.registry));
         all.extend(node::services(&context.registry));
         all.extend(audit::series(&context.security.audit));
@@ -160,10 +168,11 @@ async fn answer(
         broker.require(&caller, "/metrics", operation, Resource::CLUSTER)?;
     }
     let _turn = metrics.turn.lock().await;
-    let groups = collect(broker).await;
+    let quorum = quorum::series(&broker.context.cluster);
+    let (groups, quorum) = tokio::join!(collect(broker), quorum);
     let queues = queues::collect(&broker.context.coordinators.shares, &groups).await;
     let (shared, context) = (metrics.clone(), broker.context.clone());
-    let write = move || shared.text(&context, &groups, &queues);
+    let write = move || shared.text(&context, &groups, &queues, quorum);
     let error = match metrics.writer.run(write).await {
         Ok(Ok(text)) => return Ok(([(CONTENT_TYPE, TEXT_FORMAT)], text).into_response()),
         Ok(Err(error)) => error.to_string(),

@@ -33,11 +33,11 @@ pub fn quotas(buckets: &QuotaBuckets) -> [Series; 3] {
         paused.add(&labels, throttled.paused.as_secs_f64());
         refusals.add(&labels, throttled.refusals);
     }
-    let mut capped = Series::counter(
+    let capped = Series::total(
         "klamm_quota_capped_pauses_total",
         "Pauses that were too short to enforce a producer_byte_rate",
+        buckets.capped_pauses(),
     );
-    capped.add(&Labels::NONE, buckets.capped_pauses());
     [paused, refusals, capped]
 }
 
@@ -76,6 +76,11 @@ pub fn series(registry: &Registry) -> Vec<Series> {
         sums.handled += actor.messages_handled();
         sums.restarts += actor.restarts();
     }
+    let connections = Series::single(
+        "kafka_server_socket_server_metrics_connection_count",
+        "Clients' connections, without those for HTTP",
+        (kinds.get(Kind::Connection.name())).map_or(0, |sums| sums.actors),
+    );
     let mut actors = Series::gauge("klamm_actors", "Actors");
     let mut waiting = Series::gauge("klamm_mailbox_messages", "Messages waiting in mailboxes");
     let mut handled = Series::gauge(
@@ -90,5 +95,5 @@ pub fn series(registry: &Registry) -> Vec<Series> {
         handled.add(&labels, sums.handled);
         restarts.add(&labels, sums.restarts);
     }
-    vec![actors, waiting, handled, restarts]
+    vec![connections, actors, waiting, handled, restarts]
 }

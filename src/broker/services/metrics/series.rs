@@ -65,6 +65,13 @@ impl Series {
         series
     }
 
+    /// A counter with one value and no labels.
+    pub fn total(name: &str, help: &'static str, count: u64) -> Series {
+        let mut series = Series::counter(name, help);
+        series.add(&Labels::NONE, count);
+        series
+    }
+
     fn new(name: &str, help: &'static str, kind: &'static str) -> Series {
         Series {
             name: name.to_owned(),

@@ -43,7 +43,8 @@ impl ThreadLoad {
         }
     }
 
-    pub fn series(&self) -> Series {
+    /// Kafka has threads for the network and threads for requests. Klamm's do both.
+    pub fn series(&self) -> [Series; 2] {
         let mut samples = lock(&self.samples);
         let runtimes = self.runtimes.iter().filter_map(|runtime| runtime.get());
         let now = Sample {
@@ -55,10 +56,12 @@ impl ThreadLoad {
         }
         let available = (now.at - samples[0].at) * self.runtimes.len() as u32;
         let busy = now.busy.saturating_sub(samples[0].busy);
-        Series::single(
+        let idle = (1.0 - busy.div_duration_f64(available)).max(0.0);
+        let help = "The fraction of time, from 0 to 1, that the threads for connections and partitions are idle";
+        [
             "kafka_network_socketserver_networkprocessoravgidle_percent",
-            "The fraction of time, from 0 to 1, that the threads for connections and partitions are idle",
-            (1.0 - busy.div_duration_f64(available)).max(0.0),
-        )
+            "kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent",
+        ]
+        .map(|name| Series::single(name, help, idle))
     }
 }

@@ -3,6 +3,7 @@
 use super::selection::Selection;
 use super::series::{Labels, Series};
 use klamm_api::{Cluster, Replicas};
+use klamm_engine::metadata::Endpoint;
 use klamm_model::BrokerId;
 
 /// Only the active controller reports these.
@@ -13,6 +14,13 @@ pub fn of_cluster(cluster: &Cluster) -> Vec<Series> {
     let image = cluster.image();
     let active = image.brokers().filter(|broker| !broker.is_fenced()).count();
     let brokers = Series::single("kafka_brokers", "Brokers that are not fenced", active);
+    let mut addresses = Series::gauge("kafka_broker_info", "1 for each broker that is not fenced");
+    for broker in image.brokers().filter(|broker| !broker.is_fenced()) {
+        let endpoint = broker.endpoint("kafka").or(broker.endpoints.first());
+        let address = endpoint.map(Endpoint::address).unwrap_or_default();
+        let id = broker.id.to_string();
+        addresses.add(&Labels::new(&[("address", &address), ("id", &id)]), 1);
+    }
     let mut partitions = Series::gauge("kafka_topic_partitions", "Partitions in the topic");
     for topic in image.topics() {
         let labels = Labels::new(&[("topic", topic.name.as_str())]);
@@ -28,7 +36,7 @@ pub fn of_cluster(cluster: &Cluster) -> Vec<Series> {
             1,
         );
     }
-    vec![brokers, slow, partitions]
+    vec![brokers, addresses, slow, partitions]
 }
 
 pub fn of_partitions(replicas: &Replicas, selection: &Selection) -> Vec<Series> {
