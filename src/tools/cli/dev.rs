@@ -3,6 +3,7 @@
 mod cluster;
 mod control;
 mod directory;
+mod fixed;
 mod lifetime;
 mod node;
 mod port;
@@ -44,6 +45,8 @@ pub struct Args {
     #[arg(short, long, value_name = "KEY=VALUE", value_parser = settings::parse)]
     set: Vec<(String, String)>,
     #[command(flatten)]
+    fixed: fixed::FixedAddress,
+    #[command(flatten)]
     output: Output,
     #[arg(hide = true, value_name = "ACTION", value_parser = not_an_action)]
     misplaced_command: Vec<Infallible>,
@@ -65,10 +68,11 @@ pub async fn run(args: Args) -> Result<ExitCode, CliError> {
 
 /// The cluster is gone when this returns.
 async fn run_cluster(args: &Args) -> Result<Exit, CliError> {
+    let fixed = args.fixed.listeners(args.nodes as u16)?;
     let mut lifetime = Lifetime::new()?;
     let control = Control::bind().await.map_err(port::unavailable)?;
     let mut cluster = tokio::select! {
-        cluster = Cluster::start(args.nodes, &args.set) => cluster?,
+        cluster = Cluster::start(args.nodes, &args.set, &fixed) => cluster?,
         received = lifetime.next_signal() => return Ok(Exit::Signal(received.signal.as_raw())),
     };
     let addresses = cluster.addresses(control.address);

@@ -54,6 +54,14 @@ impl Builder {
         self
     }
 
+    /// Also serves Kafka's clients at `bind`, such as `0.0.0.0:9092`, and tells them to use the host `advertised`. Each
+    /// further node takes the next port.
+    pub fn kafka_address(mut self, bind: &str, advertised: &str) -> Builder {
+        self.settings.push(format!("--kafka-address={bind}"));
+        self.settings.push(format!("--advertise={advertised}"));
+        self
+    }
+
     /// Returns when all nodes serve clients.
     pub fn start(self) -> io::Result<Cluster> {
         let Builder {

@@ -7,12 +7,12 @@ use std::{env, io};
 use rustix::process::Signal;
 use tokio::time::{Instant, sleep, timeout};
 
-use klamm_client::{Admin, Client, ClientError, ConfigScope};
+use klamm_client::{Admin, Client, ClientError};
 use klamm_dev::{Addresses, Node};
-use klamm_protocol::incremental_alter_configs::AlterConfigOp;
 use klamm_rest::Endpoint;
 
 use super::directory::Directory;
+use super::fixed::FixedListener;
 use super::node::NodeProcess;
 use super::port::{self, Port};
 use super::settings::{Settings, voter_count};
@@ -34,7 +34,11 @@ pub struct Cluster {
 
 impl Cluster {
     /// Returns when each node is ready, and knows that the others are.
-    pub async fn start(count: i32, overrides: &[(String, String)]) -> Result<Cluster, CliError> {
+    pub async fn start(
+        count: i32,
+        overrides: &[(String, String)],
+        fixed: &[FixedListener],
+    ) -> Result<Cluster, CliError> {
         // Once an upgrade has replaced the file, the system no longer tells its path.
         let program =
             env::current_exe().map_err(|error| CliError::io("can't find this program", error))?;
@@ -50,7 +54,7 @@ impl Cluster {
             .zip(listeners.as_chunks().0)
             .map(|((id, peer), listeners)| {
                 let node = Node::new(id, *listeners, directory.path());
-                let settings = settings.of_node(&node, *peer);
+                let settings = settings.of_node(&node, *peer, fixed.get(id as usize - 1));
                 NodeProcess::new(node, program.clone(), settings)
             });
         let mut cluster = Cluster {
@@ -67,10 +71,6 @@ impl Cluster {
                 })
                 .await?;
         }
-        let first = cluster.nodes[0].node.clone();
-        cluster
-            .wait_for("the settings of groups", || remove_streams_delay(&first))
-            .await?;
         Ok(cluster)
     }
 
@@ -194,19 +194,6 @@ async fn check_brokers(node: &Node, expected: usize) -> Result<(), CliError> {
             node.id
         ))),
     }
-}
-
-/// Unlike the initial delay of consumer groups, this one has no key in the config file.
-async fn remove_streams_delay(node: &Node) -> Result<(), CliError> {
-    let change = (
-        "group.streams.initial.rebalance.delay.ms".into(),
-        AlterConfigOp::Set,
-        Some("0".into()),
-    );
-    Ok(connect(node)
-        .await?
-        .alter_configs_of(&ConfigScope::AllBrokers, &[change])
-        .await?)
 }
 
 async fn connect(node: &Node) -> Result<Admin, ClientError> {

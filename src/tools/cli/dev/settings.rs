@@ -11,6 +11,7 @@ use uuid::Uuid;
 use klamm_config::{Config, ConfigError};
 use klamm_inspect::names::closest;
 
+use super::fixed::FixedListener;
 use crate::output::{joined, warn};
 
 /// Values by their keys in the config file.
@@ -40,7 +41,7 @@ pub fn parse(text: &str) -> Result<(String, String), String> {
             "`klamm dev` depends on {key}. To change it, use `klamm server`"
         )),
         ["listeners"] | ["advertised", "listeners"] => {
-            Err("`klamm dev` picks free ports. For fixed ones, use `klamm server`".into())
+            Err("`klamm dev` picks free ports. For a fixed one, add --kafka-address".into())
         }
         _ => check_key(&key).map(|()| (key.clone(), value.trim().to_owned())),
     }
@@ -111,6 +112,7 @@ impl Settings {
         let (nodes, mut settings) = (peers.len(), Settings::default());
         settings.set("actors.arbiters", 1);
         settings.set("groups.initial_rebalance_delay_ms", 0);
+        settings.set("defaults.group_streams_initial_rebalance_delay_ms", 0);
         settings.set("groups.offsets_topic_num_partitions", nodes);
         settings.set("transactions.state_log_num_partitions", nodes);
         settings.set("topics.default_replication_factor", nodes.min(3));
@@ -133,7 +135,12 @@ impl Settings {
     }
 
     /// Adds those of one node.
-    pub fn of_node(&self, node: &klamm_dev::Node, mut peer: SocketAddr) -> Settings {
+    pub fn of_node(
+        &self,
+        node: &klamm_dev::Node,
+        mut peer: SocketAddr,
+        fixed: Option<&FixedListener>,
+    ) -> Settings {
         // On a fixed port, a single broker first waits for calls from a former cluster.
         if !self.0.contains_key("cluster.nodes") {
             peer.set_port(0);
@@ -145,6 +152,11 @@ impl Settings {
         settings.set("listeners.native.bind", node.native);
         settings.set("listeners.http.bind", node.http);
         settings.set("listeners.peer.bind", peer);
+        if let Some(listener) = fixed {
+            settings.set("listeners.fixed.bind", listener.bind);
+            settings.set("listeners.fixed.advertised", &listener.advertised);
+            settings.set("listeners.fixed.authentication", "none");
+        }
         settings
     }
 
