@@ -57,6 +57,11 @@ install_conda() {
         "${@:2}" && rm -rf "$1/root"
 }
 
+# install_maven POM DIRECTORY: copies the jars that the file depends on.
+install_maven() {
+    mvn -q -B -f "$1" dependency:copy-dependencies -DoutputDirectory="$2"
+}
+
 # install_npm PROJECT DIRECTORY: installs the packages in the project's lock file.
 install_npm() {
     cp "$1"/package{,-lock}.json "$2" && (cd "$2" && npm ci --no-audit --no-fund)
@@ -122,6 +127,12 @@ converter=$rust_dir/converter
 rust_lacks() {
     lacks cargo
 }
+
+# Frameworks and databases that have a client of Kafka inside.
+applications=tests/kafka/applications
+spring_dir=$(cached spring $applications/spring/pom.xml)
+debezium_dir=$(cached debezium-plugin $applications/debezium/pom.xml)
+chdb_dir=$({ python3 -VV 2>/dev/null || true; } | cached chdb - $applications/clickhouse/requirements.txt)
 
 # Debian's packages, for machines that lack the programs of these names.
 debian_packages='kcat prometheus curl jq shellcheck'

@@ -45,6 +45,9 @@ if [ "${1:-}" != quick ]; then
     unless node_lacks 'libraries of Node.js' fill_once "$node_dir" install_npm $libraries
     unless go_lacks 'libraries of Go' fill_once "$go_dir" build_go
     unless rust_lacks 'libraries of Rust' fill_once "$rust_dir" build_rust
+    unless java_lacks 'Spring Kafka' fill_once "$spring_dir" install_maven $applications/spring/pom.xml
+    unless java_lacks Debezium fill_once "$debezium_dir" install_maven $applications/debezium/pom.xml
+    unless python_lacks chDB fill_once "$chdb_dir" install_pip $applications/clickhouse/requirements.txt
 fi
 
 # A new machine has no package lists, or old ones. Only root can update them.

@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
-# Unmodified tools and libraries of the Kafka world against a broker of Klamm: those of Apache Kafka, kcat, Prometheus
-# and libraries of several languages, all of which install.sh provides. What a tool prints is compared with what is
-# expected, and what it wrote with what Klamm's own clients read.
+# Unmodified tools and libraries of the Kafka world against a broker of Klamm: those of Apache Kafka, kcat, Prometheus,
+# Spring Kafka, Debezium, ClickHouse and libraries of several languages, all of which install.sh provides. What a tool
+# prints is compared with what is expected, and what it wrote with what Klamm's own clients read.
 #
 #   tests/kafka/tools.sh                         all of them
 #   KLAMM_UPDATE_DOCS=1 tests/kafka/tools.sh     … and writes their table in tests/kafka/CHECKS.md
 #   KLAMM_BINARY=FILE tests/kafka/tools.sh       … of this binary, instead of a new build
 #
-# Six groups of checks run side by side, since many of them wait. It fails if a check fails, or if the table is of
+# Seven groups of checks run side by side, since many of them wait. It fails if a check fails, or if the table is of
 # other checks than these. What a machine can't run (no Java, no Maven, no kcat, no Go) is skipped, and said.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -115,6 +115,7 @@ all_batches_are() {
 . tests/kafka/tools-steady.sh
 . tests/kafka/tools-transactions.sh
 . tests/kafka/tools-security.sh
+. tests/kafka/tools-applications.sh
 
 tests/kafka/install.sh
 klamm=${KLAMM_BINARY:-$target/debug/klamm}
@@ -191,6 +192,8 @@ security=$!
 (KLAMM__LOG__CLEANER_BACKOFF_MS=100 KLAMM__GROUPS__INITIAL_REBALANCE_DELAY_MS=0 \
     KLAMM__REMOTE__URL=$work/bucket KLAMM__LOG__RETENTION_CHECK_INTERVAL_MS=200 beside shapes check_shapes) &
 shapes=$!
+(beside applications check_applications) &
+applications_pid=$!
 ended=0
 wait $tools || ended=1
 wait $others || ended=1
@@ -198,10 +201,11 @@ wait $metrics || ended=1
 wait $transactions || ended=1
 wait $security || ended=1
 wait $shapes || ended=1
+wait $applications_pid || ended=1
 
 # collect FILE: from all of them.
 collect() {
-    cat "$work/$1" "$work"/{tools,others,transactions,security,metrics,shapes}/"$1" 2>/dev/null || true
+    cat "$work/$1" "$work"/{tools,others,transactions,security,metrics,shapes,applications}/"$1" 2>/dev/null || true
 }
 collect rows >"$work/all-rows"
 passed=$(grep -c ' works |$' "$work/all-rows" || true)
