@@ -131,6 +131,7 @@ rust_lacks() {
 # Frameworks and databases that have a client of Kafka inside.
 applications=tests/kafka/applications
 spring_dir=$(cached spring $applications/spring/pom.xml)
+junit_dir=$(cached junit $applications/junit/pom.xml)
 debezium_dir=$(cached debezium-plugin $applications/debezium/pom.xml)
 chdb_dir=$({ python3 -VV 2>/dev/null || true; } | cached chdb - $applications/clickhouse/requirements.txt)
 

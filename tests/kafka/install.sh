@@ -46,6 +46,7 @@ if [ "${1:-}" != quick ]; then
     unless go_lacks 'libraries of Go' fill_once "$go_dir" build_go
     unless rust_lacks 'libraries of Rust' fill_once "$rust_dir" build_rust
     unless java_lacks 'Spring Kafka' fill_once "$spring_dir" install_maven $applications/spring/pom.xml
+    unless java_lacks JUnit fill_once "$junit_dir" install_maven $applications/junit/pom.xml
     unless java_lacks Debezium fill_once "$debezium_dir" install_maven $applications/debezium/pom.xml
     unless python_lacks chDB fill_once "$chdb_dir" install_pip $applications/clickhouse/requirements.txt
 fi

@@ -116,6 +116,7 @@ all_batches_are() {
 . tests/kafka/tools-transactions.sh
 . tests/kafka/tools-security.sh
 . tests/kafka/tools-applications.sh
+. tests/kafka/tools-guide.sh
 
 tests/kafka/install.sh
 klamm=${KLAMM_BINARY:-$target/debug/klamm}
@@ -165,6 +166,11 @@ metrics_and_streams() {
     check_client_metrics
 }
 
+applications_and_guide() {
+    check_applications
+    check_guide
+}
+
 libraries_and_cluster() {
     [ -n "$java_reason" ] || check_mirror_maker
     check_libraries
@@ -192,7 +198,7 @@ security=$!
 (KLAMM__LOG__CLEANER_BACKOFF_MS=100 KLAMM__GROUPS__INITIAL_REBALANCE_DELAY_MS=0 \
     KLAMM__REMOTE__URL=$work/bucket KLAMM__LOG__RETENTION_CHECK_INTERVAL_MS=200 beside shapes check_shapes) &
 shapes=$!
-(beside applications check_applications) &
+(beside applications applications_and_guide) &
 applications_pid=$!
 ended=0
 wait $tools || ended=1
