@@ -51,6 +51,13 @@ def test_a_paused_leader_is_replaced_and_returns(klamm_cluster):
     assert klamm_cluster.run("consume", "orders") == "first\n"
 
 
+@pytest.mark.parametrize("record", ["größe\udcff", b"gr\xc3\xb6\xc3\x9fe\xff"])
+def test_input_is_text_or_bytes(klamm_broker, record):
+    klamm_broker.run("topic", "create", "orders")
+    klamm_broker.run("produce", "orders", input=record)
+    assert klamm_broker.run("consume", "orders") == "größe\udcff\n"
+
+
 def test_errors_name_their_cause(klamm_broker):
     with pytest.raises(KlammError, match="partitons"):
         Cluster(settings={"topics.partitons": 4})

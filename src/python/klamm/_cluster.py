@@ -48,10 +48,21 @@ class Cluster:
     environment: dict[str, str]
     """The variables that a subprocess needs to use the cluster."""
 
-    def __init__(self, nodes: int = 1, settings: Settings | None = None) -> None:
+    def __init__(
+        self,
+        nodes: int = 1,
+        settings: Settings | None = None,
+        *,
+        kafka_address: str | None = None,
+        advertise: str | None = None,
+    ) -> None:
         self._binary = _find_binary()
         self._owner = os.getpid()
         options = [f"--set={key}={value}" for key, value in (settings or {}).items()]
+        if kafka_address is not None:
+            options += ["--kafka-address", kafka_address]
+        if advertise is not None:
+            options += ["--advertise", advertise]
         self._process = subprocess.Popen(
             [self._binary, "dev", "--output=json", f"--nodes={nodes}", *options],
             stdin=subprocess.DEVNULL,
@@ -82,7 +93,7 @@ class Cluster:
             for it in addresses["nodes"]
         ]
 
-    def run(self, *arguments: str | int | Path, input: str = "") -> str:
+    def run(self, *arguments: str | int | Path, input: str | bytes = "") -> str:
         """Runs `klamm` with these arguments against the cluster, and returns its output."""
         if self._process.returncode is not None:
             raise KlammError("the cluster is stopped")
@@ -90,7 +101,7 @@ class Cluster:
         # In text mode, line ends within records would be translated.
         result = subprocess.run(
             [self._binary, *map(str, arguments)],
-            input=input.encode(errors="surrogateescape"),
+            input=input.encode(errors="surrogateescape") if isinstance(input, str) else input,
             env=inherited | self.environment,
             capture_output=True,
             check=False,
