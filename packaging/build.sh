@@ -47,7 +47,7 @@ install -D -m 644 /dev/null "$root/usr/share/fish/vendor_completions.d/klamm.fis
 "${run_klamm[@]}" man "$root/usr/share/man/man1"
 gzip -9n "$root"/usr/share/man/man1/*
 packaging/licenses.py "$target" klamm klamm-sql >"$work/THIRD-PARTY-LICENSES"
-documents=(README.md LICENSE "$work/THIRD-PARTY-LICENSES" packaging/grafana.json)
+documents=(README.md LICENSE "$work/THIRD-PARTY-LICENSES" packaging/grafana.json packaging/alerts.yml)
 install -D -m 644 -t "$root/usr/share/doc/klamm" "${documents[@]}"
 cp -r docs "$root/usr/share/doc/klamm"
 install -D -m 644 /dev/null "$root/etc/klamm/klamm.toml"

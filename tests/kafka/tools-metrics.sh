@@ -1,6 +1,8 @@
 # The checks of /metrics, with Prometheus and its promtool. It is sourced by tools.sh.
 
 board=packaging/grafana.json
+alerts=packaging/alerts.yml
+alert_tests=tests/kafka/alerts-test.yml
 prometheus_pid=
 # How long Prometheus may take to have data. It starts to scrape five seconds after its own start.
 scrape_seconds_max=30
@@ -47,6 +49,7 @@ check_metrics() {
     check Prometheus "$version" 'scrapes the broker, and reads group names with quotes, backslashes, newlines and non-ASCII text unchanged' metrics_scraped
     check Prometheus "$version" "finds the metrics for Grafana's board 7589 and for Strimzi's boards and alerts" metrics_of_dashboards
     check Prometheus "$version" "returns data for every query of \`$board\`" metrics_of_our_board
+    check Prometheus "$version" "the rules of \`$alerts\` pass their unit tests, and raise no alert for a healthy broker" metrics_of_our_alerts
     stop $prometheus_pid
     prometheus_pid=
 }
@@ -55,6 +58,9 @@ check_metrics() {
 start_prometheus() {
     local log=$work/prometheus.log
     cat >"$work/prometheus.yml" <<P
+global:
+  evaluation_interval: 500ms
+rule_files: ['rules/*.yml']
 scrape_configs:
   - job_name: klamm
     scrape_interval: 500ms
@@ -129,4 +135,30 @@ metrics_of_our_board() {
     while read -r query; do
         await_data "${query//'$__rate_interval'/5m}"
     done <"$work/queries"
+}
+
+metrics_of_our_alerts() {
+    local names name
+    promtool test rules "$alert_tests"
+    names=$(sed -n 's/^ *- alert: //p' "$alerts" | grep .)
+    for name in $names; do
+        grep -qF "alertname=\"$name\"" "$alert_tests" || { echo "no test fires $name" && return 1; }
+    done
+    await_data klamm_damaged_logs
+    # A misspelled metric would never alert. This broker has no bucket or certificate, so the source counts too.
+    ask_prometheus label/__name__/values >"$work/names"
+    for name in $(grep -oE '\b(klamm|kafka)_\w+' "$alerts" | sort -u); do
+        grep -rqF "\"$name\"" "$work/names" src/broker/services/metrics || { echo "there is no $name" && return 1; }
+    done
+    # Loaded only now, so that no rule is evaluated without data.
+    install -D "$alerts" "$work/rules/alerts.yml"
+    kill -HUP $prometheus_pid
+    wait_until "$scrape_seconds_max" $prometheus_pid "$work/rules.diff" rules_are_quiet "$names"
+}
+
+# rules_are_quiet NAMES: Prometheus has evaluated these, and each has a `for`, a severity and a summary.
+rules_are_quiet() {
+    ask_prometheus rules | jq -r '.data.groups[].rules[] |
+        if .health == "ok" and .state == "inactive" and .duration > 0 and .labels.severity and .annotations.summary
+        then .name else tojson end' | diff <(echo "$1") - >"$work/rules.diff"
 }
