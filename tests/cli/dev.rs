@@ -377,3 +377,40 @@ fn mistakes_are_reported_with_their_cause() {
         assert!(error.contains(cause), "{error}");
     }
 }
+
+#[test]
+fn a_fixed_address_has_its_own_advertised_name_and_the_free_ports_stay() {
+    let fixed = klamm_harness::node::free_address();
+    let broker = builder()
+        .kafka_address(&fixed, "host.docker.internal")
+        .start()
+        .unwrap();
+    let advertised = |address| {
+        let mut wire = klamm_harness::wire::Wire::kafka(address).unwrap();
+        let broker = wire
+            .call::<klamm::protocol::metadata::Api>(&Default::default())
+            .brokers
+            .remove(0);
+        format!("{}:{}", broker.host, broker.port)
+    };
+    assert_eq!(
+        advertised(fixed.parse().unwrap()),
+        fixed.replace("127.0.0.1", "host.docker.internal")
+    );
+    let free = broker.addresses().nodes[0].kafka;
+    assert_eq!(advertised(free), free.to_string());
+    for (builder, cause) in [
+        (builder().kafka_address(&fixed, "kafka"), &*fixed),
+        (
+            builder().kafka_address("65535", "kafka").nodes(2),
+            "more ports",
+        ),
+        (
+            builder().kafka_address(&fixed, "PLAINTEXT://kafka:1"),
+            "must be a host",
+        ),
+    ] {
+        let error = builder.start().unwrap_err().to_string();
+        assert!(error.contains(cause), "{error}");
+    }
+}

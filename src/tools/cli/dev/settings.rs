@@ -153,6 +153,7 @@ impl Settings {
         settings.set("listeners.http.bind", node.http);
         settings.set("listeners.peer.bind", peer);
         if let Some(listener) = fixed {
+            settings.set("listeners.fixed.protocol", "kafka");
             settings.set("listeners.fixed.bind", listener.bind);
             settings.set("listeners.fixed.advertised", &listener.advertised);
             settings.set("listeners.fixed.authentication", "none");
