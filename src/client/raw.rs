@@ -58,6 +58,14 @@ impl Raw<'_> {
         self.0.admin().call_broker::<A>(broker, request).await
     }
 
+    /// Asks the controller, which knows every change that has been answered. The request must not wait there.
+    pub async fn call_controller<A: Api>(
+        self,
+        request: &A::Request,
+    ) -> Result<A::Response, ClientError> {
+        self.0.call_controller::<A>(request, Duration::ZERO).await
+    }
+
     /// Asks the group's coordinator. Retries while it moves or loads, which `code` reads from the response.
     pub async fn call_coordinator<A: Api>(
         self,

@@ -86,6 +86,9 @@ pub struct SubjectVersion {
     pub schema_type: String,
     /// The schema's text.
     pub schema: String,
+    /// The registered schemas that it uses.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub references: Vec<SchemaReference>,
 }
 
 fn avro() -> String {
@@ -178,6 +181,26 @@ impl RegistryClient {
             }
             all.extend(page);
         }
+    }
+
+    /// The numbers of a subject's versions, in ascending order. An unknown subject has none.
+    pub async fn versions(&self, subject: &str) -> Result<Vec<u32>, SerdesError> {
+        let request = Request::get(&["subjects", subject, "versions"], "");
+        Ok(self.send(request).await?.found()?.unwrap_or_default())
+    }
+
+    /// The id of the cluster in which the registry keeps its schemas, if it tells that.
+    pub async fn cluster_id(&self) -> Result<Option<String>, SerdesError> {
+        let request = Request::get(&["v1", "metadata", "id"], "");
+        let answer: Option<serde_json::Value> = self.send(request).await?.found()?;
+        let id = |answer: serde_json::Value| {
+            Some(
+                answer["scope"]["clusters"]["kafka-cluster"]
+                    .as_str()?
+                    .to_owned(),
+            )
+        };
+        Ok(answer.and_then(id))
     }
 
     /// A version of a subject, or its latest.

@@ -6,6 +6,7 @@
 
 mod acl;
 mod actors;
+mod apply;
 mod audit;
 mod backup;
 mod choices;
@@ -79,6 +80,8 @@ enum Command {
     /// Create, list, describe, alter and delete topics
     #[command(subcommand)]
     Topic(topic::Command),
+    Apply(apply::Apply),
+    Export(apply::Export),
     Produce(produce::Args),
     Consume(consume::Args),
     Sql(sql::Args),
@@ -154,6 +157,8 @@ fn run(command: Command) -> Result<ExitCode, CliError> {
         Command::Config(command) => config::run(command),
         Command::Health(args) => block_on(health::run(args)),
         Command::Topic(command) => block_on(topic::run(command)),
+        Command::Apply(args) => block_on(apply::apply(args)),
+        Command::Export(args) => block_on(apply::export(args)),
         Command::Produce(args) => block_on(produce::run(args)),
         Command::Consume(args) => block_on(consume::run(args)),
         Command::Sql(args) => sql::run(args),

@@ -14,16 +14,7 @@ use super::error::CliError;
 use super::output::{Output, Table, named, print, print_document};
 use super::profile::read_text;
 pub use klamm_command::registry::RegistryAddress;
-
-const LEVELS: [&str; 7] = [
-    "NONE",
-    "BACKWARD",
-    "BACKWARD_TRANSITIVE",
-    "FORWARD",
-    "FORWARD_TRANSITIVE",
-    "FULL",
-    "FULL_TRANSITIVE",
-];
+use klamm_command::registry::{LEVELS, type_of_file};
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
@@ -129,13 +120,7 @@ enum TypeArg {
 
 /// Reads a schema. Its type follows from the file's extension.
 pub fn read_schema(file: &Path) -> Result<NewSchema, CliError> {
-    let extension = file.extension().map(|it| it.to_ascii_lowercase());
-    let schema_type = match extension.as_ref().and_then(|it| it.to_str()) {
-        Some("proto") => SchemaType::Protobuf,
-        Some("json") => SchemaType::Json,
-        _ => SchemaType::Avro,
-    };
-    Ok(NewSchema::new(schema_type, read_text(file)?))
+    Ok(NewSchema::new(type_of_file(file), read_text(file)?))
 }
 
 impl SchemaFile {

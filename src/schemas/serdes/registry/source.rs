@@ -149,6 +149,14 @@ impl RegistryClient {
         self.parse(stored).await
     }
 
+    /// The text of a referenced schema, with everything that it refers to, for [`Schema::parse`].
+    pub async fn referenced(
+        &mut self,
+        reference: SchemaReference,
+    ) -> Result<Vec<Reference>, SerdesError> {
+        (self.resolve(vec![reference], &mut Referenced::new(), 0)).await
+    }
+
     async fn parse(&mut self, stored: Stored) -> Result<Schema, SerdesError> {
         let schema_type = stored.schema_type()?;
         let references = self
