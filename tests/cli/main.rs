@@ -13,6 +13,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 mod access;
+mod apply;
 mod cluster;
 mod config;
 mod consume;
@@ -23,6 +24,7 @@ mod export;
 mod fault;
 mod groups;
 mod join;
+mod kafka_config;
 mod keys;
 mod log;
 mod overview;
