@@ -153,7 +153,7 @@ fn variables_count_only_with_the_flag_and_get_a_warning_without_it() {
 
 #[test]
 fn the_users_of_a_jaas_config_log_in_and_no_port_admits_anybody_else() {
-    let lines = "klamm.listeners.http.plain_without_tls=true\nsasl.enabled.mechanisms=PLAIN\ninter.broker.listener.name=OUT\n\
+    let lines = "sasl.enabled.mechanisms=PLAIN\ninter.broker.listener.name=OUT\n\
                  listener.name.out.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required \\\n  \
                  user_alice=\"secret\";\n";
     let deployment = Deployment::new("SASL_PLAINTEXT", lines);

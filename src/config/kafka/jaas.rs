@@ -7,6 +7,7 @@
 //! ```
 
 use std::collections::BTreeMap;
+use std::str::Chars;
 
 use super::translator::Translated;
 
@@ -107,10 +108,28 @@ fn quoted(rest: &str, quote: char) -> Option<(String, &str)> {
                 'n' => '\n',
                 'r' => '\r',
                 't' => '\t',
+                'a' => '\x07',
+                'b' => '\x08',
+                'f' => '\x0c',
+                'v' => '\x0b',
+                first @ '0'..='7' => octal(first, &mut characters),
                 other => other,
             },
             end if end == quote => return Some((text, characters.as_str())),
             other => other,
         });
     }
+}
+
+/// The character of an escape such as `\101`, which is at most `\377`.
+fn octal(first: char, rest: &mut Chars<'_>) -> char {
+    let mut code = first as u8 - b'0';
+    for _ in 0..if first <= '3' { 2 } else { 1 } {
+        let Some(digit @ '0'..='7') = rest.clone().next() else {
+            break;
+        };
+        code = code * 8 + (digit as u8 - b'0');
+        rest.next();
+    }
+    code.into()
 }

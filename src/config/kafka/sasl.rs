@@ -6,7 +6,7 @@ use super::given::Setting;
 use super::jaas::{self, Module};
 use super::listeners::{Listener, Protocol};
 use super::translator::{Translated, Translator};
-use klamm_config::text_file;
+use klamm_config::{Bind, text_file};
 use klamm_model::Authentication;
 
 const PLAIN_MODULE: &str = "org.apache.kafka.common.security.plain.PlainLoginModule";
@@ -42,7 +42,9 @@ impl Translator<'_> {
     pub fn close_own_listeners(&mut self, users: &[User]) {
         self.set("listeners.native.authentication", "scram");
         self.set("listeners.http.authentication", "plain");
-        if !self.has_own("listeners.http.bind") {
+        let is_loopback =
+            |bind: &str| Bind::try_from(bind.to_owned()).is_ok_and(|bind| bind.is_loopback());
+        if self.own("listeners.http.bind").is_none_or(is_loopback) {
             self.set("listeners.http.plain_without_tls", true);
         }
         self.set_users("listeners.native.users", users);
@@ -67,7 +69,10 @@ impl Translator<'_> {
         let mechanisms = self.take_of(listener, "sasl.enabled.mechanisms").ok_or_else(|| {
             format!("the listener {name} needs sasl.enabled.mechanisms, since Klamm lacks Kafka's default, GSSAPI")
         })?;
-        let (mut methods, mut users) = (Authentication::default(), self.bitnami_users()?);
+        let (mut methods, mut users) = (Authentication::default(), Vec::new());
+        let of_brokers = self.given.get("sasl.mechanism.inter.broker.protocol");
+        let of_brokers = of_brokers.filter(|_| name == inter_broker.name());
+        let mut brokers_user = None;
         for mechanism in mechanisms.items().map(str::to_uppercase) {
             let mut options = |class| self.login_options(listener, &mechanism, class);
             match mechanism.as_str() {
@@ -87,11 +92,9 @@ impl Translator<'_> {
                             .find(|(other, _)| other == key)
                             .map(|(_, value)| value.clone())
                     };
-                    users.extend(
-                        value("username")
-                            .zip(value("password"))
-                            .filter(|_| name == inter_broker.name()),
-                    );
+                    if of_brokers.is_some_and(|used| used.value.eq_ignore_ascii_case(&mechanism)) {
+                        brokers_user = value("username").zip(value("password"));
+                    }
                 }
                 "OAUTHBEARER" => {
                     methods.token = true;
@@ -104,6 +107,16 @@ impl Translator<'_> {
                     )));
                 }
             }
+        }
+        // As in Bitnami's image, the users of a JAAS config replace those in variables.
+        if users.is_empty() {
+            users = self.bitnami_users()?;
+        }
+        if let Some((user, password)) = brokers_user {
+            self.notice(format!(
+                "{user} can log in on the listener {name} with the password in its JAAS config, until you change that config"
+            ));
+            users.push((user, password));
         }
         self.check_users(listener, methods, users)
             .map(|users| (methods, users))
@@ -164,7 +177,7 @@ impl Translator<'_> {
         );
         match names.len() == passwords.len() {
             true => Ok(names.into_iter().zip(passwords).collect()),
-            false => Err("KAFKA_CLIENT_USERS and KAFKA_CLIENT_PASSWORDS must have the same number of entries".to_owned()),
+            false => Err("KAFKA_CLIENT_USERS and KAFKA_CLIENT_PASSWORDS must have the same number of entries, which commas, semicolons and spaces separate".to_owned()),
         }
     }
 
@@ -263,6 +276,9 @@ impl Translator<'_> {
 /// The section for this listener, or else the one for all.
 fn modules_in_file(file: &Path, listener: &Listener) -> Translated<Vec<Module>> {
     let text = text_file::read(file).map_err(|reason| format!("{}: {reason}", file.display()))?;
+    if text.contains("${") {
+        return Err("Java would fill in ${…}, but Klamm has no system properties".to_owned());
+    }
     let mut sections = jaas::sections(&text)?;
     let own = sections.remove(&format!("{}.KafkaServer", listener.name().to_lowercase()));
     Ok(own

@@ -116,13 +116,23 @@ impl<'a> Translator<'a> {
         Ok(nearest)
     }
 
-    /// Whether the user sets this key of Klamm's config directly, which overrides the translation.
+    /// The value of a key of Klamm's config, if the user sets it directly. That overrides the translation.
+    pub fn own(&self, key: &str) -> Option<&'a str> {
+        let property = self.given.get(&format!("{OWN_PREFIX}{key}"));
+        let variable = self.machine.variables.get(&Config::variable(key));
+        (variable.or(property.map(|setting| &setting.value))).map(String::as_str)
+    }
+
     pub fn has_own(&self, key: &str) -> bool {
-        self.given.get(&format!("{OWN_PREFIX}{key}")).is_some()
-            || self.machine.variables.contains_key(&Config::variable(key))
+        self.own(key).is_some()
     }
 
     fn apply_row(&mut self, name: &str, setting: &Setting) -> Translated {
+        if setting.origin.starts_with(LISTENER_PREFIX)
+            && setting.origin.contains(char::is_uppercase)
+        {
+            return Err(setting.says("is refused: Kafka ignores such a name unless it is in lower case, so correct it or remove it"));
+        }
         let Some(row) = row_of(name) else {
             return Ok(());
         };

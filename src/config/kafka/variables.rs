@@ -164,9 +164,10 @@ impl Given {
 
 /// Kubernetes sets variables such as `KAFKA_PORT=tcp://10.0.0.1:9092` in each pod if there is a service named `kafka`.
 fn is_service_link(name: &str, value: &str) -> bool {
-    value.starts_with("tcp://")
-        || name.contains("_SERVICE_") && !name.contains("KERBEROS")
-        || name.contains("_TCP_")
+    let endings = ["_SERVICE_HOST", "_TCP_ADDR", "_TCP_PORT", "_TCP_PROTO"];
+    let has_link_name =
+        endings.iter().any(|end| name.ends_with(end)) || name.contains("_SERVICE_PORT");
+    value.starts_with("tcp://") || has_link_name && !name.contains("_LISTENER_NAME_")
 }
 
 /// The name of the setting that a variable stands for. `None` if it isn't meant for Kafka.

@@ -131,6 +131,10 @@ fn what_klamm_cant_enforce_is_refused_without_quoting_a_password() {
         (format!("{TLS}ssl.keystore.key=hush"), "save the PEM"),
         (both.to_owned(), "not both"),
         (
+            format!("{TLS}listener.name.SSL.ssl.client.auth=none"),
+            "lower case",
+        ),
+        (
             "max.connections.per.ip.overrides=10.0.0.1:0".to_owned(),
             "firewall",
         ),
@@ -141,4 +145,51 @@ fn what_klamm_cant_enforce_is_refused_without_quoting_a_password() {
             "{text}: {refusal}"
         );
     }
+}
+
+#[test]
+fn a_listeners_variable_is_no_link_of_kubernetes() {
+    let text = TLS.replace("SSL://", "SERVICE://")
+        + "listener.security.protocol.map=SERVICE:SSL\nssl.truststore.location=/t";
+    let required = [("KAFKA_LISTENER_NAME_SERVICE_SSL_CLIENT_AUTH", "required")];
+    let listeners = translate(Some(&text), &required).unwrap().0.listeners;
+    assert_eq!(
+        listeners.named["service"]
+            .authentication
+            .unwrap()
+            .to_string(),
+        "certificate"
+    );
+}
+
+#[test]
+fn only_the_passwords_that_kafka_would_check_admit_anybody() {
+    let scram = "org.apache.kafka.common.security.scram.ScramLoginModule required username=admin password=old;";
+    let text = format!(
+        "{}listener.name.in.scram-sha-512.sasl.jaas.config={scram}\nlistener.name.in.plain.sasl.jaas.config={PLAIN} user_a=\"\\\\101\";\n",
+        SASL.replace("=PLAIN", "=PLAIN,SCRAM-SHA-512")
+    );
+    let bitnami = [("KAFKA_CLIENT_USERS", "b"), ("KAFKA_CLIENT_PASSWORDS", "2")];
+    let inside =
+        |text: &str| users(&translate(Some(text), &bitnami).unwrap().0.listeners.named["in"].users);
+    assert_eq!(inside(&text), ["a=A"]);
+    assert_eq!(
+        inside(&format!(
+            "{text}sasl.mechanism.inter.broker.protocol=SCRAM-SHA-512"
+        )),
+        ["a=A", "admin=old"]
+    );
+
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(
+        &file,
+        format!("KafkaServer {{ {PLAIN} user_a=\"${{password}}\"; }};"),
+    )
+    .unwrap();
+    let option = format!(
+        "-Djava.security.auth.login.config={}",
+        file.path().display()
+    );
+    let refusal = translate(Some(SASL), &[("KAFKA_OPTS", &option)]).unwrap_err();
+    assert!(refusal.contains("system properties"), "{refusal}");
 }
