@@ -4,7 +4,7 @@ mod random;
 
 use std::fs;
 
-use klamm_harness::http::{get, http_address};
+use klamm_harness::http::{get, http_address, request};
 use klamm_harness::security::create_user;
 use tempfile::TempDir;
 
@@ -35,6 +35,8 @@ schemas:
     compatibility: full
     file: order.proto
     references: [{name: money.proto, subject: shared-money}]
+  - {subject: ":.dev:cents", schema: '{"type": "fixed", "name": "Cents", "size": 8}'}
+  - {subject: ":.dev:all", schema: '["null", "Cents"]', references: [{name: Cents, subject: cents}]}
   - subject: shared-money
     type: protobuf
     schema: 'syntax = "proto3"; message Money { int64 cents = 1; }'
@@ -54,11 +56,15 @@ type Outcome = (i32, String);
 
 impl Site {
     fn start() -> Site {
+        Site::start_with("security.super_users", r#""User:ANONYMOUS""#)
+    }
+
+    fn start_with(key: &str, value: &str) -> Site {
         let data = data_dir();
         let process = setup(data.path(), "127.0.0.1:0")
             .with("listeners.native.authentication", r#""none,scram""#)
             .with("security.authorization", r#""acls""#)
-            .with("security.super_users", r#""User:ANONYMOUS""#)
+            .with(key, value)
             .start();
         let address = process.address.to_string();
         let site = Site {
@@ -116,8 +122,8 @@ fn a_file_is_applied_once_and_its_export_makes_a_second_cluster_equal() {
         3,
         "+ topic orders: 3 partitions, cleanup.policy=compact,delete",
     );
-    site.expect(SHOP, "--dry-run", 0, "would make 13 changes");
-    site.expect(SHOP, "", 0, "made 13 changes");
+    site.expect(SHOP, "--dry-run", 0, "would make 15 changes");
+    site.expect(SHOP, "", 0, "made 15 changes");
     assert_eq!(
         site.apply(SHOP, "--prune"),
         (0, "nothing to change\n".into())
@@ -130,9 +136,20 @@ fn a_file_is_applied_once_and_its_export_makes_a_second_cluster_equal() {
     site.succeed("user create app --produce orders");
     let exported = site.succeed("export");
     site.expect(&exported, "--check --prune", 0, "nothing to change");
+    assert!(exported.contains(":.dev:all"), "{exported}");
     second.expect(&exported, "", 0, "made ");
     assert_eq!(second.succeed("export"), exported);
     assert!(!exported.to_lowercase().contains("scram"), "{exported}");
+
+    let contract = r#"{"schema": "\"int\"", "metadata": {"properties": {"owner": "shop"}}}"#;
+    let registered = request(
+        http_address(&site.broker.process),
+        "POST",
+        "/subjects/contract/versions",
+        contract,
+    );
+    assert_eq!(registered.unwrap().0, 200);
+    assert!(matches!(site.run("export"), (1, printed) if printed.contains("subject contract")));
 }
 
 #[test]
@@ -174,7 +191,9 @@ fn an_invalid_file_changes_nothing_and_the_error_names_its_line() {
         ("  - {name: '007', replicas: 2}", 3, "1 active broker"),
         ("  - {name: orders, partitions: 2}", 3, "can't shrink"),
         ("  - {name: b, partitions: 0}", 3, "at least 1"),
-        ("  - name: _schemas", 3, "internal"),
+        ("  - name: __transaction_state", 3, "internal"),
+        ("acls:", 3, "write []"),
+        ("---\nmetadata: {name: b}", 4, "kind: KafkaTopic is missing"),
         ("  - name: b\n\tpartitions: 1", 3, "tab"),
         (
             "groups:\n  - {name: g, config: {share.auto.offset.reset: first}}",
@@ -225,6 +244,13 @@ fn an_invalid_file_changes_nothing_and_the_error_names_its_line() {
             "{text}\n{printed}"
         );
     }
+    let many = String::from_iter((0..300).map(|number| format!("{{name: a.m{number}}},")));
+    site.expect(
+        &format!("topics: [{{name: a.b}}, {many} {{name: a_b}}]"),
+        "",
+        1,
+        "nothing was changed",
+    );
     site.expect("# Nothing yet\n", "--prune", 1, "declares nothing");
     assert_eq!(site.succeed("export"), before);
 }
@@ -337,4 +363,21 @@ fn the_settings_of_a_running_move_or_mirror_and_internal_topics_survive_pruning(
         0,
         "nothing to change",
     );
+}
+
+#[test]
+fn the_first_acls_of_an_open_resource_need_the_option_and_arrive_together() {
+    let site = Site::start_with("security.allow_everyone_if_no_acl_found", "true");
+    let owners = "acls:\n- {principal: 'User:A', allow: all, resource: cluster}\n- {principal: 'User:ANONYMOUS', allow: all, resource: cluster}\n";
+    site.expect(owners, "", 1, "this plan needs --revoke");
+    site.expect(owners, "--revoke", 0, "made 2 changes");
+    let with = |entry| {
+        format!("{owners}- {{principal: 'User:bob', {entry}, resource: topic, name: secret*}}")
+    };
+    site.expect(&with("allow: write"), "", 1, "this plan needs --revoke");
+    site.expect(&with("deny: read"), "--revoke", 0, "made 1 change");
+    site.expect(&with("allow: write"), "", 0, "made 1 change");
+    let order = "+ deny User:bob all topic secret*  (takes a right away)\n\
+                 - allow User:bob write topic secret*  (takes a right away)\n- deny User:bob read topic secret*\n";
+    site.expect(&with("deny: all"), "--prune --revoke", 0, order);
 }

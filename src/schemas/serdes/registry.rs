@@ -89,6 +89,17 @@ pub struct SubjectVersion {
     /// The registered schemas that it uses.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub references: Vec<SchemaReference>,
+    #[serde(default, skip_serializing)]
+    rule_set: Option<serde_json::Value>,
+    #[serde(default, skip_serializing)]
+    metadata: Option<serde_json::Value>,
+}
+
+impl SubjectVersion {
+    /// Whether it is part of a data contract, which has more than the schema's text.
+    pub fn has_rules_or_metadata(&self) -> bool {
+        self.rule_set.is_some() || self.metadata.is_some()
+    }
 }
 
 fn avro() -> String {
@@ -171,9 +182,18 @@ impl RegistryClient {
 
     /// The latest version of each subject.
     pub async fn list(&self) -> Result<Vec<SubjectVersion>, SerdesError> {
+        self.list_with("").await
+    }
+
+    /// Like [`RegistryClient::list`], with the subjects of other contexts than the default.
+    pub async fn list_all_contexts(&self) -> Result<Vec<SubjectVersion>, SerdesError> {
+        self.list_with("&subjectPrefix=:*:").await
+    }
+
+    async fn list_with(&self, filter: &str) -> Result<Vec<SubjectVersion>, SerdesError> {
         let mut all = Vec::new();
         loop {
-            let query = format!("latestOnly=true&offset={}&limit={PAGE}", all.len());
+            let query = format!("latestOnly=true&offset={}&limit={PAGE}{filter}", all.len());
             let request = Request::get(&["schemas"], &query);
             let page: Vec<SubjectVersion> = self.send(request).await?.json()?;
             if page.is_empty() {

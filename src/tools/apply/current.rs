@@ -4,22 +4,24 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use klamm_admin::reassignment;
 use klamm_client::raw::Raw;
-use klamm_client::{Client, TopicMetadata};
+use klamm_client::{Admin, Client, TopicMetadata};
 use klamm_command::error::CliError;
 use klamm_model::{
-    Acl, AclFilter, Addresses, ErrorCode, MIRROR_CUT_OVER_CONFIG, MIRROR_SOURCE_CONFIG,
-    QuotaEntity, SCHEMAS_TOPIC, SQL_PREFIX,
+    Acl, AclFilter, Addresses, CLUSTER_RESOURCE_NAME, ErrorCode, MIRROR_CUT_OVER_CONFIG,
+    MIRROR_SOURCE_CONFIG, Operation, PatternType, Principal, QuotaEntity, Resource, ResourceType,
+    SQL_PREFIX,
 };
 use klamm_protocol::describe_configs::{
     self, ConfigSource, DescribeConfigsResource, DescribeConfigsResourceResult, RESOURCE_TOPIC,
     SOURCE_DYNAMIC_GROUP_CONFIG,
 };
+use klamm_protocol::explain_access::REASON_OPEN_RESOURCE;
 use klamm_protocol::list_config_resources::{self, RESOURCE_GROUP};
 
 use crate::plan::Unlisted;
 use crate::wanted::{Limits, Wanted};
 
-pub const RESOURCES_PER_REQUEST: usize = 200;
+const RESOURCES_PER_REQUEST: usize = 200;
 
 /// `klamm mirror` and `klamm topic reassign` set these configs while they work.
 pub const CONFIGS_OF_COMMANDS: [&str; 4] = [
@@ -27,6 +29,16 @@ pub const CONFIGS_OF_COMMANDS: [&str; 4] = [
     MIRROR_CUT_OVER_CONFIG,
     "leader.replication.throttled.replicas",
     "follower.replication.throttled.replicas",
+];
+
+const INTERNAL_TOPICS: [&str; 7] = [
+    klamm_model::AUDIT_TOPIC,
+    klamm_model::CONNECT_OFFSETS_TOPIC,
+    klamm_model::CONNECT_TOPIC,
+    klamm_model::OFFSETS_TOPIC,
+    klamm_model::SCHEMAS_TOPIC,
+    klamm_model::SHARE_STATE_TOPIC,
+    klamm_model::TRANSACTIONS_TOPIC,
 ];
 
 /// The configs of a topic or a group.
@@ -49,10 +61,11 @@ pub struct Topic {
 #[derive(Default)]
 pub struct Current {
     pub(crate) topics: BTreeMap<String, Topic>,
-    pub(crate) internal_topics: BTreeSet<String>,
     pub(crate) groups: BTreeMap<String, Settings>,
     /// `None` if the cluster has no authorization.
     pub(crate) acls: Option<BTreeSet<Acl>>,
+    /// The declared ACLs that would be the first for a resource that everybody may use until then.
+    pub(crate) closing_acls: BTreeSet<Acl>,
     pub(crate) quotas: BTreeMap<QuotaEntity, Limits>,
 }
 
@@ -60,7 +73,8 @@ pub struct Current {
 pub struct Selection<'a> {
     pub(crate) topics: Option<Names<'a>>,
     pub(crate) groups: Option<Names<'a>>,
-    pub(crate) acls: bool,
+    /// All ACLs are read. These are the declared ACLs.
+    pub(crate) acls: Option<Vec<&'a Acl>>,
     pub(crate) quotas: bool,
 }
 
@@ -75,7 +89,7 @@ impl Selection<'_> {
         Selection {
             topics: includes("topics").then_some(Names::All),
             groups: includes("groups").then_some(Names::All),
-            acls: includes("acls"),
+            acls: includes("acls").then(Vec::new),
             quotas: includes("quotas"),
         }
     }
@@ -90,7 +104,7 @@ impl Selection<'_> {
         Selection {
             topics: (wanted.topics.as_ref()).map(|topics| names(topics, unlisted)),
             groups: (wanted.groups.as_ref()).map(|groups| names(groups, unlisted)),
-            acls: wanted.acls.is_some(),
+            acls: (wanted.acls.as_ref()).map(|acls| acls.keys().collect()),
             quotas: wanted.quotas.is_some(),
         }
     }
@@ -109,11 +123,17 @@ impl Current {
             };
             current.groups = settings(client, RESOURCE_GROUP, &names).await?;
         }
-        if selection.acls {
+        if selection.acls.is_some() {
             current.acls = match admin.describe_acls(&AclFilter::default()).await {
                 Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => None,
                 acls => Some(acls?.into_iter().map(canonical).collect()),
             };
+        }
+        for acl in selection.acls.iter().flatten().copied() {
+            let is_new = (current.acls.as_ref()).is_some_and(|existing| !existing.contains(acl));
+            if is_new && acl.validate().is_ok() && covers_open_resource(&admin, acl).await? {
+                current.closing_acls.insert(acl.clone());
+            }
         }
         if selection.quotas {
             let quotas = admin.list_quotas(None).await?.into_iter();
@@ -123,13 +143,8 @@ impl Current {
     }
 
     async fn read_topics(&mut self, client: &Client, names: &Names<'_>) -> Result<(), CliError> {
-        let all = client.admin().newest_topics().await?.into_iter();
-        let (internal, mut topics): (Vec<_>, Vec<_>) =
-            all.partition(|topic| topic.is_internal || is_internal(&topic.name));
-        self.internal_topics = internal
-            .iter()
-            .map(|topic| topic.name.to_string())
-            .collect();
+        let mut topics = client.admin().newest_topics().await?;
+        topics.retain(|topic| !topic.is_internal && !is_internal(&topic.name));
         if let Names::Only(names) = names {
             topics.retain(|topic| names.contains(&*topic.name));
         }
@@ -150,9 +165,24 @@ impl Current {
     }
 }
 
-/// Whether the registry, the connectors or a continuous query own the topic or group.
+/// Whether the brokers or a continuous query own the topic or group, even if it doesn't exist yet.
 pub fn is_internal(name: &str) -> bool {
-    name == SCHEMAS_TOPIC || name.starts_with(SQL_PREFIX)
+    INTERNAL_TOPICS.contains(&name) || name.starts_with(SQL_PREFIX)
+}
+
+/// Whether everybody may use some of the ACL's resources, since they have no ACL and `allow_everyone_if_no_acl_found` is set.
+async fn covers_open_resource(admin: &Admin, acl: &Acl) -> Result<bool, CliError> {
+    // No other ACL is likely to name this user or such a resource.
+    const STRANGER: &str = "~";
+    let name = match acl.pattern_type {
+        _ if acl.resource_type == ResourceType::Cluster => CLUSTER_RESOURCE_NAME.to_owned(),
+        PatternType::Literal => acl.resource_name.clone(),
+        PatternType::Prefixed => format!("{}{STRANGER}", acl.resource_name),
+    };
+    let (stranger, kind) = (Principal::user(STRANGER), acl.resource_type);
+    let resource = Resource { kind, name: &name };
+    let answer = admin.explain_access(Some(&stranger), None, Operation::Describe, resource);
+    Ok(answer.await?.reason == REASON_OPEN_RESOURCE)
 }
 
 /// The ACL with its address in the standard notation, since the cluster takes all notations for the same.

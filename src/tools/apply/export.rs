@@ -13,6 +13,7 @@ use klamm_serdes::RegistryClient;
 
 use crate::current::{Current, Selection, Settings};
 use crate::format::{self, Document, Value};
+use crate::schemas::qualified;
 use crate::wanted::Limits;
 
 /// The selected sections as YAML, and the schemas if there is a registry.
@@ -120,7 +121,13 @@ fn quota(entity: &QuotaEntity, limits: &Limits) -> format::Quota {
 
 /// A reference to a latest version has no number, so that the file also fits a registry that lacks the earlier versions.
 async fn subjects(registry: &RegistryClient) -> Result<Vec<format::Subject>, CliError> {
-    let all = registry.list().await?;
+    let all = registry.list_all_contexts().await?;
+    if let Some(stored) = all.iter().find(|stored| stored.has_rules_or_metadata()) {
+        return Err(CliError::failed(format!(
+            "a file can't hold the rules and metadata of the subject {}: leave out the schemas with --only",
+            stored.subject
+        )));
+    }
     let latest = BTreeSet::from_iter(
         all.iter()
             .map(|stored| (&stored.subject, stored.version as i32)),
@@ -130,7 +137,7 @@ async fn subjects(registry: &RegistryClient) -> Result<Vec<format::Subject>, Cli
         let references = stored.references.iter().map(|used| format::Reference {
             name: used.name.clone(),
             subject: used.subject.clone(),
-            version: (!latest.contains(&(&used.subject, used.version)))
+            version: (!latest.contains(&(&qualified(&stored.subject, used).subject, used.version)))
                 .then_some(used.version as u32),
         });
         subjects.push(format::Subject {

@@ -19,15 +19,35 @@ pub type Configs = BTreeMap<String, Spanned<Value>>;
 #[derive(Default, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct Document {
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(
+        default,
+        deserialize_with = "list",
+        skip_serializing_if = "Option::is_none"
+    )]
     pub topics: Section<Topic>,
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(
+        default,
+        deserialize_with = "list",
+        skip_serializing_if = "Option::is_none"
+    )]
     pub groups: Section<Group>,
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(
+        default,
+        deserialize_with = "list",
+        skip_serializing_if = "Option::is_none"
+    )]
     pub acls: Section<Rights>,
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(
+        default,
+        deserialize_with = "list",
+        skip_serializing_if = "Option::is_none"
+    )]
     pub quotas: Section<Quota>,
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(
+        default,
+        deserialize_with = "list",
+        skip_serializing_if = "Option::is_none"
+    )]
     pub schemas: Section<Subject>,
     #[serde(skip_serializing)]
     pub kind: Option<Spanned<String>>,
@@ -147,6 +167,16 @@ pub struct Reference {
     pub version: Option<u32>,
 }
 
+/// A section whose last entry was removed has no value. Its author may mean an empty list, or no section.
+fn list<'de, D: Deserializer<'de>, Entry: Deserialize<'de>>(
+    deserializer: D,
+) -> Result<Section<Entry>, D::Error> {
+    let entries = Section::deserialize(deserializer)?;
+    let reason =
+        "the section has no entries: write [] to declare that there are none, or remove it";
+    entries.ok_or_else(|| de::Error::custom(reason)).map(Some)
+}
+
 fn is_false(flag: &bool) -> bool {
     !flag
 }
@@ -199,9 +229,12 @@ impl<'de> Visitor<'de> for ValueVisitor {
         Ok(number.to_string())
     }
 
-    /// Helm writes 604800000 as `6.048e+08`.
+    /// Helm writes 604800000 as `6.048e+08`, and rounds the largest long up.
     fn visit_f64<E>(self, number: f64) -> Result<String, E> {
-        Ok(number.to_string())
+        match number == i64::MAX as f64 {
+            true => Ok(i64::MAX.to_string()),
+            false => Ok(number.to_string()),
+        }
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<String, A::Error> {

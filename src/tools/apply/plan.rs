@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use klamm_client::{ConfigScope, NewTopic};
-use klamm_model::{Permission, plural};
+use klamm_model::{Permission, ResourceType, plural};
 
 use crate::current::{self, CONFIGS_OF_COMMANDS, Current, Settings, is_internal};
 use crate::risk::{Risk, deletes_records};
@@ -15,6 +15,36 @@ use crate::wanted::{Configs, Declared, Limits, Place, Topic, Wanted};
 pub enum Unlisted {
     Keep,
     Remove,
+}
+
+/// The order of the steps. Between two steps, nobody is allowed what both the old and the new ACLs deny.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Stage {
+    /// Only the registry can tell whether it will accept them.
+    Schemas,
+    TopicsGroupsAndQuotas,
+    NewDenials,
+    NewGrants,
+    OldGrants,
+    OldDenials,
+    /// The operator's right to change ACLs may be among them.
+    OldGrantsOnCluster,
+}
+
+impl Stage {
+    fn of(change: &Change) -> Stage {
+        match change {
+            Change::SetCompatibility { .. } | Change::Register { .. } => Stage::Schemas,
+            Change::AddAcl(acl) if acl.permission == Permission::Deny => Stage::NewDenials,
+            Change::AddAcl(_) => Stage::NewGrants,
+            Change::RemoveAcl(acl) if acl.permission == Permission::Deny => Stage::OldDenials,
+            Change::RemoveAcl(acl) if acl.resource_type == ResourceType::Cluster => {
+                Stage::OldGrantsOnCluster
+            }
+            Change::RemoveAcl(_) => Stage::OldGrants,
+            _ => Stage::TopicsGroupsAndQuotas,
+        }
+    }
 }
 
 #[derive(Default)]
@@ -30,7 +60,7 @@ impl Plan {
         for (name, topic) in wanted.topics.iter().flatten() {
             match current.topics.get(name) {
                 Some(existing) => plan.change_topic(name, topic, existing),
-                None if is_internal(name) || current.internal_topics.contains(name) => {
+                None if is_internal(name) => {
                     plan.refuse(
                         &topic.place,
                         format!("{name} is an internal topic: leave it out"),
@@ -62,11 +92,11 @@ impl Plan {
         plan
     }
 
-    /// In the order in which to take them. Rights are taken away last, since the operator may be among those who lose them.
+    /// In the order in which to take them.
     pub fn steps(&self) -> impl Iterator<Item = &Step> {
-        let revokes = |step: &&Step| step.risk == Some(Risk::Revokes);
-        let harmless = self.steps.iter().filter(move |step| !revokes(step));
-        harmless.chain(self.steps.iter().filter(revokes))
+        let mut steps = Vec::from_iter(&self.steps);
+        steps.sort_by_key(|step| Stage::of(&step.change));
+        steps.into_iter()
     }
 
     pub(crate) fn push(&mut self, change: Change, risk: Option<Risk>, place: Option<&Place>) {
@@ -154,7 +184,9 @@ impl Plan {
                 return self.refuse(place, reason.into());
             };
             if !existing.contains(acl) {
-                let risk = (acl.permission == Permission::Deny).then_some(Risk::Revokes);
+                let revokes =
+                    acl.permission == Permission::Deny || current.closing_acls.contains(acl);
+                let risk = revokes.then_some(Risk::Revokes);
                 self.push(Change::AddAcl(acl.clone()), risk, Some(place));
             }
         }

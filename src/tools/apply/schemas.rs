@@ -86,12 +86,14 @@ pub async fn plan_schemas(
     // A subject comes after the subjects whose latest schema it uses.
     let mut waiting = BTreeMap::from_iter(wanted.schemas.iter().flatten());
     while let Some((_, first)) = waiting.first_key_value() {
-        let is_ready = |subject: &Subject| {
+        let is_ready = |name: &str, subject: &Subject| {
             let mut used = subject.schema.references.iter();
-            used.all(|used| used.version != LATEST || !waiting.contains_key(&used.subject))
+            used.all(|used| {
+                used.version != LATEST || !waiting.contains_key(&qualified(name, used).subject)
+            })
         };
         let mut ready = Vec::from_iter(waiting.iter().map(|(name, subject)| (*name, *subject)));
-        ready.retain(|(_, subject)| is_ready(&subject.value));
+        ready.retain(|(name, subject)| is_ready(name, &subject.value));
         if ready.is_empty() {
             return Err(first
                 .place
@@ -127,7 +129,7 @@ impl Planner<'_> {
             };
             self.plan.push(change, None, Some(place));
         }
-        let (schema, references) = self.resolve(&subject.schema).await?;
+        let (schema, references) = self.resolve(name, &subject.schema).await?;
         let parse_as = |parse: fn(_, &str, &[Reference]) -> _| {
             parse(schema.schema_type, &schema.text, &references)
         };
@@ -166,13 +168,15 @@ impl Planner<'_> {
     /// The schema with the numbers of the versions that it uses, unless they are pending, and the texts of those versions.
     async fn resolve(
         &mut self,
+        name: &str,
         schema: &NewSchema,
     ) -> Result<(NewSchema, Vec<Reference>), CliError> {
         let (mut schema, mut references) = (schema.clone(), Vec::new());
         for used in &mut schema.references {
+            let mut target = qualified(name, used);
             if let Some((text, nested)) = self
                 .pending
-                .get(&used.subject)
+                .get(&target.subject)
                 .filter(|_| used.version == LATEST)
             {
                 references.push(Reference {
@@ -182,11 +186,35 @@ impl Planner<'_> {
                 });
                 continue;
             }
-            let number = u32::try_from(used.version).ok();
-            used.version = self.registry.get(&used.subject, number).await?.version as i32;
-            references.extend(self.registry.referenced(used.clone()).await?);
+            let versions = self.registry.versions(&target.subject).await?.into_iter();
+            let found = versions
+                .map(u32::cast_signed)
+                .rfind(|number| [LATEST, *number].contains(&used.version));
+            used.version = found.ok_or_else(|| {
+                CliError::failed(match used.version {
+                    LATEST => format!("neither the files nor the registry have the subject {}", target.subject),
+                    number => format!("the registry has no version {number} of {}; without a version, the latest is used", target.subject),
+                })
+            })?;
+            target.version = used.version;
+            references.extend(self.registry.referenced(target).await?);
         }
         Ok((schema, references))
+    }
+}
+
+/// A reference is relative to the context of its owner, such as `:.dev:` in `:.dev:orders`.
+pub fn qualified(owner: &str, used: &SchemaReference) -> SchemaReference {
+    let context = owner
+        .strip_prefix(":.")
+        .and_then(|rest| rest.split_once(':'));
+    let subject = match context.filter(|_| !used.subject.starts_with(":.")) {
+        Some((context, _)) => format!(":.{context}:{}", used.subject),
+        None => used.subject.clone(),
+    };
+    SchemaReference {
+        subject,
+        ..used.clone()
     }
 }
 
@@ -194,7 +222,10 @@ fn new_schema(stored: &SubjectVersion) -> Result<NewSchema, CliError> {
     let unknown = || CliError::failed(format!("the type {} isn't supported", stored.schema_type));
     let schema_type = SchemaType::from_name(&stored.schema_type).ok_or_else(unknown)?;
     let mut schema = NewSchema::new(schema_type, &stored.schema);
-    schema.references.clone_from(&stored.references);
+    let references = stored.references.iter();
+    schema
+        .references
+        .extend(references.map(|used| qualified(&stored.subject, used)));
     Ok(schema)
 }
 

@@ -32,6 +32,15 @@ pub enum Change {
     DeleteTopic(String),
 }
 
+impl Change {
+    pub fn new_acl(&self) -> Option<&Acl> {
+        match self {
+            Change::AddAcl(acl) => Some(acl),
+            _ => None,
+        }
+    }
+}
+
 /// `None` stands for a value that isn't set.
 pub struct Difference<Key, T> {
     pub key: Key,

@@ -1,5 +1,7 @@
 //! Finds the steps that the cluster would refuse, before the first step is taken.
 
+use std::collections::BTreeMap;
+
 use klamm_admin::brokers;
 use klamm_client::raw::Raw;
 use klamm_client::{Client, ConfigScope, NewTopic};
@@ -9,7 +11,6 @@ use klamm_protocol::describe_configs::RESOURCE_TOPIC;
 use klamm_protocol::list_config_resources::RESOURCE_GROUP;
 use klamm_protocol::{create_partitions, create_topics, incremental_alter_configs as alter};
 
-use crate::current::RESOURCES_PER_REQUEST;
 use crate::plan::Plan;
 use crate::step::{Change, Difference, Step};
 use crate::wanted::{Place, Wanted};
@@ -28,7 +29,8 @@ pub async fn validate(
         _ => None,
     }));
     // Together, since new topics can collide with each other, and share the limit on partitions.
-    for creations in creations.chunks(RESOURCES_PER_REQUEST) {
+    if !creations.is_empty() {
+        let steps = BTreeMap::from_iter(creations.iter().map(|(step, topic)| (&topic.name, *step)));
         let request = create_topics::Request {
             topics: creations
                 .iter()
@@ -42,10 +44,7 @@ pub async fn validate(
             .await?
             .topics
         {
-            let creation = creations
-                .iter()
-                .find(|(_, topic)| topic.name == result.name);
-            let step = creation.map(|(step, _)| *step);
+            let step = steps.get(&result.name).copied();
             refusals.extend(step.zip(reason(result.error_code, result.error_message)));
         }
     }

@@ -10,6 +10,7 @@ use serde::de::DeserializeOwned;
 use serde_saphyr::Spanned;
 
 use klamm_command::error::CliError;
+use klamm_command::output::warn;
 use klamm_command::profile::read_text;
 use klamm_inspect::acls::with_prefix_of_star;
 use klamm_inspect::quotas;
@@ -19,7 +20,7 @@ use klamm_model::{
     ResourceType,
 };
 
-use crate::current::canonical;
+use crate::current::{canonical, is_internal};
 use crate::format::{self, Document, Section};
 use crate::schemas::Subject;
 use crate::strimzi::{Header, TOPIC_KIND};
@@ -113,22 +114,30 @@ impl Wanted {
 
     fn add_document(&mut self, file: &Place, document: Spanned<Document>) -> Result<(), CliError> {
         let (place, document) = (file.of(&document), document.value);
-        let is_topic = document.kind.is_some_and(|kind| kind.value == TOPIC_KIND);
-        match (is_topic, document.spec) {
-            (false, None) => {}
-            (false, Some(_)) => return Err(place.error(format!("spec needs kind: {TOPIC_KIND}"))),
-            (true, spec) => {
+        let is_resource = document.metadata.is_some() || document.spec.is_some();
+        match (document.kind.map(|kind| kind.value), document.spec) {
+            (None, _) if is_resource => {
+                return Err(place.error(format!("kind: {TOPIC_KIND} is missing")));
+            }
+            (Some(kind), spec) if kind == TOPIC_KIND => {
                 let metadata = document.metadata.unwrap_or_default();
                 self.check_strimzi_cluster(metadata.cluster(), &place)?;
                 let topic = metadata.topic(spec.unwrap_or_default());
                 let topic = topic.ok_or_else(|| place.error("the topic has no metadata.name"))?;
-                if metadata.is_unmanaged() {
+                // Strimzi's operator used to make a resource for each topic that it found.
+                if is_internal(&topic.name) {
+                    warn(&format!(
+                        "{place}: skipping the internal topic {}",
+                        topic.name
+                    ));
+                } else if metadata.is_unmanaged() {
                     self.unmanaged.insert(topic.name);
                 } else {
                     let (name, topic) = self::topic(topic, &place)?;
                     declare(self.topics.get_or_insert_default(), name, topic, place)?;
                 }
             }
+            _ => {}
         }
         for item in document.items {
             self.add_document(file, item)?;

@@ -40,7 +40,7 @@ pub struct Apply {
     /// Allow changes that may delete records, such as a shorter retention or a pruned topic
     #[arg(long)]
     delete_records: bool,
-    /// Allow changes that take a right away: a pruned ACL that allows, or a new ACL that denies
+    /// Allow changes that take a right away: a pruned ACL that allows, or a new ACL that denies or closes an open resource
     #[arg(long)]
     revoke: bool,
     #[command(flatten)]
@@ -178,20 +178,25 @@ impl Apply {
     }
 
     async fn carry_out(&self, plan: &Plan, admin: &Admin) -> Result<(), CliError> {
-        let changes = plural(plan.steps().count(), "change");
-        for (done, step) in plan.steps().enumerate() {
-            if let Err(error) = self.make(&step.change, admin).await {
-                warn(&format!("{}: {error}", step.change));
+        let all = Vec::from_iter(plan.steps().map(|step| &step.change));
+        let (changes, mut done) = (plural(all.len(), "change"), 0);
+        // One request adds all ACLs, since the first may lock out an operator whom the second admits.
+        let are_acls =
+            |first: &&Change, next: &&Change| first.new_acl().and(next.new_acl()).is_some();
+        for batch in all.chunk_by(are_acls) {
+            if let Err(error) = self.make(batch, admin).await {
+                warn(&format!("{}: {error}", batch[0]));
                 return Err(CliError::failed(format!(
                     "stopped after {done} of {changes}"
                 )));
             }
+            done += batch.len();
         }
         print(&format!("made {changes}"))
     }
 
-    async fn make(&self, change: &Change, admin: &Admin) -> Result<(), CliError> {
-        match change {
+    async fn make(&self, batch: &[&Change], admin: &Admin) -> Result<(), CliError> {
+        match batch[0] {
             Change::CreateTopic(topic) => admin.create_topic(topic).await?,
             Change::AddPartitions { topic, to, .. } => admin.create_partitions(topic, *to).await?,
             Change::SetReplicas { topic, to } => {
@@ -214,7 +219,10 @@ impl Apply {
                 let changes = Vec::from_iter(limits.iter().map(|limit| (limit.key, limit.new)));
                 admin.alter_quotas(entity, &changes).await?;
             }
-            Change::AddAcl(acl) => admin.create_acls(std::slice::from_ref(acl)).await?,
+            Change::AddAcl(_) => {
+                let acls = batch.iter().filter_map(|change| change.new_acl().cloned());
+                admin.create_acls(&Vec::from_iter(acls)).await?;
+            }
             Change::RemoveAcl(acl) => drop(admin.delete_acls(&acl.into()).await?),
             Change::DeleteTopic(name) => admin.delete_topic(name).await?,
         }
