@@ -1,5 +1,5 @@
-"""Follows the Dockerfile, with two stand-ins: `cargo build` copies the binary under test, or echo as klamm-sql, and the
-base image has only the libraries that the real one has too."""
+"""Follows the Dockerfile, with three stand-ins: `cargo build` copies the binary under test, or echo as klamm-sql,
+`apt-get download` copies from the cache, and the base image has only the libraries that the real one has too."""
 
 import fnmatch
 import json
@@ -10,7 +10,7 @@ from pathlib import Path
 
 from machine import REPOSITORY, run
 
-BASE_LIBRARIES = re.compile(r"ld-linux.*|lib(c|m|dl|rt|pthread|gcc_s|stdc\+\+)\.so\.\d+")
+BASE_LIBRARIES = re.compile(r"ld-linux.*|lib(c|m|dl|rt|pthread|resolv|gcc_s|stdc\+\+)\.so\.\d+")
 BASE_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 CARGO = """#!/bin/sh -e
@@ -21,6 +21,12 @@ case $* in
 *klamm-sql) install -D /bin/echo "target/$profile/klamm-sql" ;;
 *) install -D "$KLAMM_BINARY" "target/$profile/klamm" ;;
 esac
+"""
+APT_GET = """#!/bin/sh -e
+[ "$1" != update ] || exit 0
+[ "$1" = download ]
+shift
+for package; do cp "$DEBIAN_PACKAGES/$package"_*.deb .; done
 """
 
 
@@ -58,8 +64,9 @@ class Image:
         self.environment = {"PATH": BASE_PATH}
         self.user = (0, 0)
         self.stages = {}
-        (directory / "cargo").write_text(CARGO)
-        (directory / "cargo").chmod(0o755)
+        for name, script in {"cargo": CARGO, "apt-get": APT_GET}.items():
+            (directory / name).write_text(script)
+            (directory / name).chmod(0o755)
         (directory / "rustc").symlink_to("/bin/true")
         for keyword, text in instructions():
             match keyword, text.split():
@@ -106,16 +113,17 @@ class Image:
 
     def _copy(self, flags, source, target):
         stage = self.stages[flags.pop("--from")]
-        shutil.copytree(stage / source.lstrip("/"), self.path(target), copy_function=os.link, dirs_exist_ok=True)
+        source = stage / source.lstrip("/")
+        shutil.copytree(source, self.path(target), symlinks=True, copy_function=os.link, dirs_exist_ok=True)
         if owner := flags.pop("--chown", None):
             run("chown", "--recursive", owner, self.path(target))
         assert not flags, f"the tests don't know {flags}"
 
     def _add_base(self):
-        linked = run("ldd", os.environ["KLAMM_BINARY"]).stdout
+        linked = run("ldd", os.environ["KLAMM_BINARY"], self.path("/bin/busybox"), self.path("/bin/nc")).stdout
         # The image has no ld.so.conf, which may lead to a compiler's own libraries.
-        [default_directory] = re.findall(r"(/\S+)/libc\.so", linked)
-        for arrow, library in re.findall(r"(=> )?(/\S+) \(0x", linked):
+        [default_directory] = set(re.findall(r"(/\S+)/libc\.so", linked))
+        for arrow, library in set(re.findall(r"(=> )?(/\S+) \(0x", linked)):
             assert BASE_LIBRARIES.fullmatch(Path(library).name), f"the base image lacks {library}"
             place = f"{default_directory}/{Path(library).name}" if arrow else library
             run("install", "-D", library, self.path(place))

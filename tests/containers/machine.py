@@ -161,9 +161,12 @@ class Network(Place):
 
 
 class Container:
-    """Process 1 of new namespaces, with a new address, that sees only the image and the mounts."""
+    """Process 1 of new namespaces, with a new address, that sees only the image and the mounts.
 
-    def __init__(self, network, image, name, command, environment=None, mounts=None, user=None):
+    `dns_names` lead to it before it starts. The first is its host name.
+    """
+
+    def __init__(self, network, image, name, command, environment=None, mounts=None, user=None, dns_names=()):
         self.network = network
         self.name = name
         self.workdir = image.workdir
@@ -177,11 +180,15 @@ class Container:
             f"link set {self.link} master net up",
         )
         self.namespace.ip(f"address add {self.address}/24 dev eth0", "link set eth0 up")
+        for dns_name in dns_names:
+            network.hosts.set(dns_name, self.address)
 
         root = network.directory / f"{name}-{self.link}"
         run("cp", "--archive", "--link", image.root, root)
         (root / "proc").mkdir()
         steps = [["mount", "--bind", "--read-only", root, root]]
+        if dns_names:
+            steps.append(["hostname", dns_names[0]])
         devices = {path: Path(path) for path in ["/dev/null", "/dev/urandom"]}
         for target, source in (devices | {"/etc/hosts": network.hosts.path} | (mounts or {})).items():
             point = root / target.lstrip("/")
@@ -196,7 +203,7 @@ class Container:
         self.log = network.directory / f"{root.name}.log"
         with self.log.open("w") as log:
             self.process = subprocess.Popen(
-                ["nsenter", f"--net={self.namespace.path}", "unshare", "--mount", "sh", "-ec", script],
+                ["nsenter", f"--net={self.namespace.path}", "unshare", "--mount", "--uts", "sh", "-ec", script],
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,
@@ -222,7 +229,8 @@ class Container:
 
     def execute(self, *command, **options):
         self.check_running()
-        enter = [shutil.which("nsenter"), f"--target={self.pid}", "--net", "--mount", "--pid", "--root", "--wd"]
+        namespaces = ["--net", "--mount", "--pid", "--uts"]
+        enter = [shutil.which("nsenter"), f"--target={self.pid}", *namespaces, "--root", "--wd"]
         return run(*self._with_identity(*enter), *command, **options)
 
     def stop(self, grace_seconds):

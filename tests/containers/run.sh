@@ -18,6 +18,14 @@ install_programs() {
         rm -rf "$1"/env/bin/{kubeadm,kubelet,kube-aggregator,kube-proxy,kube-scheduler}
 }
 
+# The image's shell. The tests have no network, so its build gets these files in place of a download.
+packages=(busybox netcat-traditional)
+packages_dir=$(echo "${packages[*]}" | cached container-packages -)
+download_packages() (
+    cd "$1" || exit
+    apt-get -qq download "${packages[@]}" || { apt-get -qq update && apt-get -qq download "${packages[@]}"; }
+)
+
 libraries_dir=$({ python3 -VV 2>/dev/null || true; } | cached container-python - tests/containers/requirements.txt)
 
 # The tests' first process has its own network, mounts and process ids. When it ends, however that happens, the
@@ -25,7 +33,7 @@ libraries_dir=$({ python3 -VV 2>/dev/null || true; } | cached container-python -
 isolated=(unshare --net --mount --pid --fork --kill-child --mount-proc)
 
 machine_lacks() {
-    python_lacks || lacks ip unshare nsenter setpriv ldd openssl && return
+    python_lacks || lacks ip unshare nsenter setpriv ldd openssl hostname apt-get dpkg-deb && return
     if ! python3 -c 'import tomllib' 2>/dev/null; then
         echo 'python3 is older than 3.11'
     elif [ ! -e "$programs_dir/.complete" ] && lacks micromamba >/dev/null; then
@@ -43,6 +51,7 @@ if reason=$(machine_lacks); then
 fi
 [ "${1:-}" != check ] || exit 0
 fill_once "$programs_dir" install_programs
+fill_once "$packages_dir" download_packages
 fill_once "$libraries_dir" install_pip tests/containers/requirements.txt
 [ "${1:-}" != install ] || exit 0
 
@@ -55,6 +64,6 @@ trap 'rmdir "$work"' EXIT
 # away from the user's proxies, Docker contexts and Kubernetes clusters.
 # shellcheck disable=SC2016
 setpriv --pdeathsig KILL "${isolated[@]}" sh -c 'mount -t tmpfs tmpfs "$0" && exec "$@"' "$work" \
-    env -i PATH="$programs_dir/env/bin:$PATH" HOME="$work" LANG=C.UTF-8 KLAMM_BINARY="$klamm" \
+    env -i PATH="$programs_dir/env/bin:$PATH" HOME="$work" LANG=C.UTF-8 KLAMM_BINARY="$klamm" DEBIAN_PACKAGES="$packages_dir" \
     "$libraries_dir/bin/python" -B -m pytest -p no:cacheprovider --basetemp "$work/tests" --verbose --tb=short \
     --numprocesses 2 --maxschedchunk 1 tests/containers "$@"

@@ -12,8 +12,8 @@ from machine import REPOSITORY, Container, run, wait_for
 WORKSPACE = tomllib.loads((REPOSITORY / "Cargo.toml").read_text())["workspace"]
 
 
-def docker_run(network, image, mounts):
-    container = Container(network, image, "klamm", image.entrypoint + image.arguments, mounts=mounts)
+def docker_run(network, image, mounts, environment=None):
+    container = Container(network, image, "klamm", image.entrypoint + image.arguments, environment, mounts)
     wait_for("the health check", lambda: container.execute(*image.health_check, check=False).returncode == 0)
     return container
 
@@ -75,3 +75,118 @@ def test_a_mounted_config_replaces_all_settings_of_the_image(network, image, vol
     assert anonymous.returncode != 0
     assert re.search("log in|login|authenticat", anonymous.stderr)
     assert list(volumes["/var/lib/klamm"].rglob("metadata"))
+
+
+@pytest.mark.parametrize(
+    "target",
+    [
+        "/var/lib/kafka",
+        "/var/lib/kafka/data",
+        "/bitnami",
+        "/bitnami/kafka",
+        "/bitnami/kafka/data",
+        "/kafka",
+        "/tmp/kraft-combined-logs",
+        "/tmp/kafka-logs",
+    ],
+)
+def test_the_data_is_on_a_volume_that_was_meant_for_kafka(target, network, image, volumes, tmp_path):
+    volume = image.new_volume(tmp_path / "for-kafka", target)
+    docker_run(network, image, volumes | {target: volume})
+    assert list(volume.rglob("metadata"))
+    assert not list(volumes["/var/lib/klamm"].iterdir())
+
+
+def test_a_volume_with_data_of_kafka_is_refused(network, image, volumes, tmp_path):
+    volume = tmp_path / "of-kafka"
+    volume.mkdir()
+    (volume / "meta.properties").write_text("version=1\nnode.id=1\ncluster.id=5fQn0yUbTkCm3Zx7Lw2aHg\n")
+    (volume / "__cluster_metadata-0").mkdir()
+    (volume / "__cluster_metadata-0/00000000000000000000.log").touch()
+    # The user of Apache's and Confluent's images.
+    run("chown", "--recursive", "1000:1000", volume)
+    before = sorted(volume.rglob("*"))
+    mounts = volumes | {"/var/lib/kafka/data": volume}
+    with pytest.raises(AssertionError, match="has the data of Apache Kafka"):
+        docker_run(network, image, mounts)
+    assert sorted(volume.rglob("*")) == before
+
+
+def shell(container, command):
+    return container.execute("/bin/sh", "-c", command, check=False)
+
+
+def test_kafkas_scripts_answer_health_checks_and_refuse_the_rest(network, image, volumes):
+    container = docker_run(network, image, volumes, {"KAFKA_CREATE_TOPICS": "orders:1:1,users:1:1"})
+    other = docker_run(network, image, {"/var/lib/klamm": image.new_volume(network.directory / "b", "/var/lib/klamm")})
+    cluster_id = container.execute("klamm", "cluster", "status").stdout.split()[1]
+    answers = {
+        "nc -z localhost 9092": "",
+        "kafka-topics --bootstrap-server localhost:9092 --list": "orders\nusers\n",
+        f"kafka-topics.sh --list --bootstrap-server={container.address}:9092": "orders\nusers\n",
+        f"/usr/bin/kafka-topics --list --bootstrap-server {other.address}:9092,localhost:9092": "orders\nusers\n",
+        "/opt/kafka/bin/kafka-broker-api-versions.sh --bootstrap-server localhost:9092 | grep -c ready": "1\n",
+        "/opt/bitnami/kafka/bin/kafka-cluster.sh cluster-id -b localhost:9092": f"Cluster ID: {cluster_id}\n",
+    }
+    for command, answer in answers.items():
+        done = shell(container, command)
+        assert (done.returncode, done.stdout) == (0, answer), f"{command}: {done.stderr}"
+
+    refusals = {
+        "nc -z localhost 9093": "",
+        "kafka-topics --bootstrap-server localhost:9092 --create --topic new": "KAFKA_CREATE_TOPICS",
+        "kafka-topics --bootstrap-server localhost:9092 --list --topic orders": "klamm topic",
+        "kafka-topics --bootstrap-server localhost:9092": "klamm topic",
+        "kafka-topics --list --bootstrap-server": "klamm topic",
+        "kafka-cluster unregister --id 1 --bootstrap-server localhost:9092": "klamm cluster",
+        "kafka-broker-api-versions --bootstrap-server localhost:9092 --command-config /dev/null": "klamm health",
+        "kafka-broker-api-versions --bootstrap-server localhost:7070": "no listener",
+        f"kafka-broker-api-versions --bootstrap-server {other.address}:9092": "no listener",
+    }
+    for command, hint in refusals.items():
+        done = shell(container, command)
+        assert (done.returncode, done.stdout) == (1, ""), command
+        assert hint in done.stderr, command
+
+
+def test_kafkas_scripts_fail_while_the_broker_is_not_ready(network, image, volumes):
+    environment = {
+        "KAFKA_NODE_ID": "1",
+        "KAFKA_LISTENERS": "PLAINTEXT://localhost:9092,CONTROLLER://:9093",
+        "KAFKA_CONTROLLER_LISTENER_NAMES": "CONTROLLER",
+        # The other voters never start.
+        "KAFKA_CONTROLLER_QUORUM_VOTERS": "1@one:9093,2@two:9093,3@three:9093",
+        "KLAMM__CLUSTER__SECRET": run("openssl", "rand", "-hex", 32).stdout.strip(),
+    }
+    command = image.entrypoint + image.arguments
+    container = Container(network, image, "klamm", command, environment, volumes, dns_names=["one"])
+    wait_for("an answer", lambda: "not ready" in container.execute(*image.health_check, check=False).stderr)
+    for tool in ["kafka-topics --list", "kafka-broker-api-versions", "kafka-cluster cluster-id"]:
+        done = shell(container, f"{tool} --bootstrap-server localhost:9092")
+        assert (done.returncode, done.stdout) == (1, "")
+        assert "not ready" in done.stderr
+
+
+def test_the_health_check_needs_no_login_where_all_listeners_do(network, image, volumes):
+    environment = {
+        "CLUSTER_ID": "5fQn0yUbTkCm3Zx7Lw2aHg",
+        "KAFKA_LISTENERS": "SASL_PLAINTEXT://:9092",
+        "KAFKA_ADVERTISED_LISTENERS": "SASL_PLAINTEXT://localhost:9092",
+        "KAFKA_SECURITY_INTER_BROKER_PROTOCOL": "SASL_PLAINTEXT",
+        "KAFKA_SASL_ENABLED_MECHANISMS": "PLAIN",
+        "KAFKA_CLIENT_USERS": "app",
+        "KAFKA_CLIENT_PASSWORDS": "only-for-this-test",
+    }
+    container = docker_run(network, image, volumes, environment)
+    done = shell(container, "kafka-cluster cluster-id --bootstrap-server localhost:9092")
+    assert done.stdout == f"Cluster ID: {environment['CLUSTER_ID']}\n", done.stderr
+    done = shell(container, "kafka-topics --list --bootstrap-server localhost:9092")
+    assert (done.returncode, done.stdout) == (1, "")
+    assert "klamm health" in done.stderr
+
+
+def test_the_shell_comes_with_its_licences_and_the_place_of_its_source(image):
+    assert "GNU GENERAL PUBLIC LICENSE" in image.path("/usr/share/doc/busybox/GPL-2").read_text()
+    assert re.search(r"/package/busybox/\d\S+/", image.path("/usr/share/doc/busybox/SOURCE").read_text())
+    for package in ["busybox", "netcat-traditional"]:
+        assert "Copyright" in image.path(f"/usr/share/doc/{package}/copyright").read_text()
