@@ -2,6 +2,7 @@
 
 client.py write TOPIC CONFIG     creates the topic, and writes numbers until stdin ends and each partition has some
 client.py read TOPIC CONFIG      reads all partitions to their ends
+client.py config TOPIC CONFIG    describes the topic's config
 """
 
 import itertools
@@ -17,7 +18,7 @@ from confluent_kafka import (
     Producer,
     TopicPartition,
 )
-from confluent_kafka.admin import AdminClient, NewTopic
+from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic
 
 PARTITIONS = 6
 TIMEOUT_SECONDS = 50
@@ -91,6 +92,13 @@ def read(topic, config):
     return {"numbers": sorted(numbers), "leaders": leaders(consumer, topic)}
 
 
+def describe_config(topic, config):
+    admin = AdminClient(config)
+    [answer] = admin.describe_configs([ConfigResource("topic", topic)], request_timeout=TIMEOUT_SECONDS).values()
+    return {name: entry.value for name, entry in answer.result().items()}
+
+
 if __name__ == "__main__":
     action, topic, config = sys.argv[1:]
-    print(json.dumps({"write": write, "read": read}[action](topic, COMMON | json.loads(config))))
+    actions = {"write": write, "read": read, "config": describe_config}
+    print(json.dumps(actions[action](topic, COMMON | json.loads(config))))

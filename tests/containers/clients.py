@@ -31,6 +31,9 @@ class Kafka:
     def read(self, topic):
         return json.loads(run(*self._command("read", topic)).stdout)["numbers"]
 
+    def topic_config(self, topic):
+        return json.loads(run(*self._command("config", topic)).stdout)
+
     @contextlib.contextmanager
     def writing(self, topic):
         """Writes throughout the block. No write may fail, lack in-sync replicas, or be missing afterwards."""

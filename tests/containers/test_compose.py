@@ -6,16 +6,18 @@ import socket
 
 import pytest
 from clients import Kafka, check_kept, check_native, check_registry, exchange
-from machine import REPOSITORY, Container, in_parallel, run, wait_for
+from machine import REPOSITORY, Container, in_parallel, numbers, run, wait_for
 
 FILES = REPOSITORY / "packaging/compose"
+FILES_FOR_KAFKA = REPOSITORY / "tests/containers/for_kafka"
 # A service with another key might behave differently under Docker than here.
 KNOWN_KEYS = {"image", "pull_policy", "command", "entrypoint", "environment", "networks", "ports", "volumes"}
-KNOWN_KEYS |= {"healthcheck", "stop_grace_period", "restart", "read_only", "cap_drop"}
+KNOWN_KEYS |= {"healthcheck", "stop_grace_period", "restart", "read_only", "cap_drop", "hostname", "container_name"}
 
 
 def render(file, directory, **options):
-    command = ["docker-compose", "--file", FILES / file, "--project-directory", directory, "config", "--format=json"]
+    files = [f"--file={path}" for path in [FILES / file, *directory.glob("compose.override.yaml")]]
+    command = ["docker-compose", *files, "--project-directory", directory, "config", "--format=json"]
     return run(*command, **options)
 
 
@@ -32,8 +34,10 @@ class Project:
         self.services = json.loads(render(file, network.directory).stdout)["services"]
         for name, service in self.services.items():
             assert set(service) <= KNOWN_KEYS
+            assert service["image"] == "klamm"
             for port in service["ports"]:
-                assert port.get("host_ip") == "127.0.0.1", f"{name} publishes a port to other machines"
+                if (FILES / file).parent == FILES:
+                    assert port.get("host_ip") == "127.0.0.1", f"{name} publishes a port to other machines"
                 self._publish(name, port)
 
     def _publish(self, name, port):
@@ -41,7 +45,7 @@ class Project:
             container = self.containers[name]
             return container.process.poll() is None and (container.address, port["target"])
 
-        self.network.forward(socket.socket(), (port["host_ip"], int(port["published"])), target)
+        self.network.forward(socket.socket(), ("127.0.0.1", int(port["published"])), target)
 
     def up(self, *names):
         """Like `docker compose up --wait`."""
@@ -53,20 +57,29 @@ class Project:
                 mounts[volume["target"]] = directory = self.network.directory / f"volume-{volume['source']}"
                 if not directory.exists():
                     self.image.new_volume(directory, volume["target"])
+            for target in set(self.image.volumes) - set(mounts):
+                mounts[target] = self.image.new_volume(self.network.directory / f"anonymous-{next(numbers)}", target)
             command = (service["entrypoint"] or self.image.entrypoint) + (service["command"] or self.image.arguments)
-            self.containers[name] = Container(self.network, self.image, name, command, service["environment"], mounts)
-            self.network.hosts.set(name, self.containers[name].address)
+            self.containers[name] = Container(
+                self.network, self.image, name, command, service["environment"], mounts, dns_names=self._dns_names(name)
+            )
         for name in names or self.services:
             wait_for(f"the health check of {name}", lambda name=name: self._healthy(name))
 
+    def _dns_names(self, name):
+        service = self.services[name]
+        # Docker's default is the container's id.
+        return [service.get("hostname", f"id-of-{name}"), service.get("container_name", name), name]
+
     def _healthy(self, name):
         form, *command = self.services[name]["healthcheck"]["test"]
-        assert form == "CMD", "the image has no shell"
+        command = {"CMD": [], "CMD-SHELL": ["/bin/sh", "-c"]}[form] + [word.replace("$$", "$") for word in command]
         return self.containers[name].execute(*command, check=False).returncode == 0
 
     def stop(self, name):
-        self.containers[name].stop(seconds(self.services[name]["stop_grace_period"]))
-        self.network.hosts.set(name, None)
+        self.containers[name].stop(seconds(self.services[name].get("stop_grace_period", "10s")))
+        for dns_name in self._dns_names(name):
+            self.network.hosts.set(dns_name, None)
 
     def down(self):
         in_parallel(self.stop, self.services)
@@ -111,3 +124,31 @@ def test_the_cluster_has_no_default_secret(tmp_path):
     done = render("cluster.yaml", tmp_path, check=False)
     assert done.returncode != 0
     assert "openssl rand" in done.stderr
+
+
+@pytest.mark.parametrize(
+    ("file", "nodes", "retention_ms"),
+    [
+        ("apache-single", {"broker": ("broker:19092", "localhost:9092")}, -1),
+        ("apache-cluster", {f"kafka-{n}": (f"kafka-{n}:19092", f"localhost:{n}9094") for n in (1, 2, 3)}, -1),
+        ("confluent", {"kafka": ("events:29092", "localhost:9092")}, 90 * 24 * 3600_000),
+        ("bitnami", {"kafka": ("kafka:9092", "127.0.0.1:9094")}, -1),
+    ],
+    ids=["apache-single", "apache-cluster", "confluent", "bitnami"],
+)
+def test_a_file_for_kafka_runs_with_only_its_image_replaced(file, nodes, retention_ms, network, host, image):
+    changes = {"image": "klamm"}
+    if len(nodes) > 1:
+        changes["environment"] = {"KLAMM__CLUSTER__SECRET": "${KLAMM_CLUSTER_SECRET}"}
+    (network.directory / "compose.override.yaml").write_text(json.dumps({"services": dict.fromkeys(nodes, changes)}))
+    project = Project(FILES_FOR_KAFKA / f"{file}.yaml", network, image)
+    project.up()
+    inside, outside = zip(*nodes.values(), strict=True)
+    client = Kafka(host, outside[0], outside)
+    written = exchange(Kafka(network, inside[0], inside), client)
+    assert client.topic_config(next(iter(written)))["retention.ms"] == str(retention_ms)
+
+    # The new containers get only the named volumes.
+    project.down()
+    project.up()
+    check_kept(client, written)
