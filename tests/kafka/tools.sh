@@ -117,6 +117,7 @@ all_batches_are() {
 . tests/kafka/tools-security.sh
 . tests/kafka/tools-applications.sh
 . tests/kafka/tools-guide.sh
+. tests/kafka/tools-settings.sh
 
 tests/kafka/install.sh
 klamm=${KLAMM_BINARY:-$target/debug/klamm}
@@ -169,6 +170,7 @@ metrics_and_streams() {
 applications_and_guide() {
     check_applications
     check_guide
+    [ -n "$java_reason" ] || with_newest_kafka check_settings
 }
 
 libraries_and_cluster() {
