@@ -61,6 +61,12 @@ const SETTINGS: &[Setting] = &[
         doc: "The time without a request after which a connection is closed.",
     },
     Setting {
+        name: "connections.max.reauth.ms",
+        kind: ConfigKind::Long,
+        value: |c| text(c.security.session_lifetime_ms),
+        doc: "The time after which a client must log in again, or 0 for never.",
+    },
+    Setting {
         name: "delete.topic.enable",
         kind: ConfigKind::Boolean,
         value: |c| text(c.topics.delete_topic_enable),
@@ -159,7 +165,7 @@ const SETTINGS: &[Setting] = &[
     Setting {
         name: "log.roll.hours",
         kind: ConfigKind::Int,
-        value: |c| text(c.log.segment_ms / HOUR_MS),
+        value: |c| text(hours(c.log.segment_ms as i64)),
         doc: "The config file's log.roll.ms in hours, rounded down.",
     },
     Setting {
@@ -324,7 +330,7 @@ fn security_protocol(listener: &Listener) -> &'static str {
 fn hours(ms: i64) -> i64 {
     match ms {
         ..0 => -1,
-        ms => ms / HOUR_MS as i64,
+        ms => (ms / HOUR_MS as i64).min(i32::MAX.into()),
     }
 }
 

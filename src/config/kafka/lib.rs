@@ -84,7 +84,14 @@ impl Translation {
             ConfigError::Value { key, .. } if key == "cluster.secret" => {
                 nodes::secret_advice(error)
             }
-            _ => error.to_string(),
+            // A default may conflict with another key, which the message then names.
+            _ => {
+                let message = error.to_string();
+                let named = self.origins.iter().find(|(key, _)| message.contains(*key));
+                named.map_or(message.clone(), |(_, origin)| {
+                    format!("{origin}: {message}")
+                })
+            }
         }
     }
 }

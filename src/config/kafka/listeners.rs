@@ -354,9 +354,14 @@ impl<'a> Translator<'a> {
                 );
             }
         }
-        if let Some(setting) = self.take("queued.max.request.bytes")
-            && setting.number()? > 0
-        {
+        if let Some(setting) = self.take("queued.max.request.bytes") {
+            if setting.number()? <= 0 {
+                self.notice(
+                    setting
+                        .says("sets no limit, but Klamm always has one, by the machine's memory"),
+                );
+                return Ok(());
+            }
             let bytes = self.bounded(
                 setting,
                 defaults.listeners.kafka.in_flight_bytes_max as i64,

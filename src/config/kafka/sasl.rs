@@ -14,6 +14,7 @@ const SCRAM_MODULE: &str = "org.apache.kafka.common.security.scram.ScramLoginMod
 const OAUTH_MODULE: &str = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule";
 /// Kafka accepts any algorithm with a public key.
 const ALGORITHMS: &str = "RS256,RS384,RS512,PS256,PS384,PS512,ES256,ES384,EdDSA";
+const CLOCK_SKEW_SECONDS: i64 = 30;
 
 /// A name and a password.
 pub(super) type User = (String, String);
@@ -234,6 +235,12 @@ impl Translator<'_> {
         let (audience, is_optional) =
             (take("expected.audience"), take("allow.unverified.audience"));
         let (refresh, subject) = (take("jwks.endpoint.refresh.ms"), take("sub.claim.name"));
+        if let Some(skew) = take("clock.skew.seconds") {
+            if skew.number()? < CLOCK_SKEW_SECONDS {
+                return Err(skew.says(format!("is refused: Klamm accepts tokens for {CLOCK_SKEW_SECONDS} seconds after they expire")));
+            }
+            self.bounded(skew, CLOCK_SKEW_SECONDS, CLOCK_SKEW_SECONDS)?;
+        }
         let (source, keys) = match url.value.strip_prefix("file:") {
             Some(path) => ("jwks_file", format!("/{}", path.trim_start_matches('/'))),
             None => ("jwks_url", url.value.clone()),

@@ -100,7 +100,8 @@ const TOPICS: &[Row] = &[
     row("log.cleanup.policy log.cleaner.delete.retention.ms log.cleaner.io.max.bytes.per.second \
          log.cleaner.max.compaction.lag.ms log.cleaner.min.compaction.lag.ms log.cleaner.min.cleanable.ratio", Default),
     row("compression.type compression.gzip.level compression.lz4.level compression.zstd.level", Default),
-    row("log.flush.interval.messages log.flush.interval.ms", Default),
+    row("log.flush.interval.messages", Default),
+    row("log.flush.interval.ms log.flush.scheduler.interval.ms", Combined("`defaults.log_flush_interval_ms`. The first counts.")),
     row("log.message.timestamp.after.max.ms log.message.timestamp.before.max.ms", Default),
     row("log.local.retention.bytes log.local.retention.ms log.remote.copy.lag.bytes log.remote.copy.lag.ms", Default),
     row("unclean.leader.election.enable", Default),
@@ -153,6 +154,7 @@ const SECURITY: &[Row] = &[
     row("sasl.jaas.config", Combined("A listener's `users`. Login modules other than Kafka's are refused.")),
     row("sasl.oauthbearer.expected.audience sasl.oauthbearer.allow.unverified.audience sasl.oauthbearer.expected.issuer \
          sasl.oauthbearer.jwks.endpoint.url sasl.oauthbearer.jwks.endpoint.refresh.ms sasl.oauthbearer.sub.claim.name", Combined("`[security.oauth]`. Tokens need TLS, a signature and an issuer.")),
+    row("sasl.oauthbearer.clock.skew.seconds", Combined("Nothing: Klamm allows 30. Less is refused.")),
     row("config.providers config.providers.*", Combined("Kafka's providers for files, directories and variables fill in `${…}`. Others are refused.")),
 ];
 
@@ -182,13 +184,14 @@ const REFUSED: &[Row] = &[
 const WITHOUT_EFFECT: &[Row] = &[
     row("log.preallocate log.index.size.max.bytes log.roll.jitter.ms log.segment.delete.delay.ms log.cleaner.io.buffer.size \
          log.cleaner.io.buffer.load.factor", Stored),
-    row("log.roll.jitter.hours log.dir.failure.timeout.ms log.initial.task.delay.ms log.flush.scheduler.interval.ms \
+    row("log.roll.jitter.hours log.dir.failure.timeout.ms log.initial.task.delay.ms \
          log.flush.offset.checkpoint.interval.ms log.flush.start.offset.checkpoint.interval.ms \
          replica.high.watermark.checkpoint.interval.ms alter.log.dirs.*", NoEffect(STORED_REASON)),
     row("background.threads num.io.threads num.network.threads num.recovery.threads.per.data.dir \
          num.replica.alter.log.dirs.threads queued.max.requests socket.listen.backlog.size socket.receive.buffer.bytes \
          socket.send.buffer.bytes *.purgatory.purge.interval.requests", NoEffect("Klamm sizes its threads, queues and buffers by itself")),
     row("num.replica.fetchers replica.fetch.* replica.socket.* follower.fetch.last.tiered.offset.enable", NoEffect("Klamm's leaders push records to their followers")),
+    row("metadata.log.dir", NoEffect("Klamm keeps its metadata in the data directory, beside the records")),
     row("controller.quorum.* controller.performance.* controller.socket.timeout.ms metadata.* internal.metadata.* \
          initial.broker.registration.timeout.ms server.max.startup.time.ms early.start.listeners controlled.shutdown.enable \
          request.timeout.ms socket.connection.setup.* unclean.leader.election.interval.ms", NoEffect("Klamm's controller has its own store and timing")),
@@ -197,11 +200,12 @@ const WITHOUT_EFFECT: &[Row] = &[
          sasl.oauthbearer.assertion.* sasl.oauthbearer.client.credentials.* sasl.oauthbearer.jwt.retriever.class \
          sasl.oauthbearer.scope sasl.oauthbearer.token.endpoint.url ssl.endpoint.identification.algorithm", NoEffect("Klamm's nodes authenticate each other with the cluster's secret")),
     row("connection.failed.authentication.delay.ms sasl.server.max.receive.size sasl.oauthbearer.allow.unverified.issuer \
-         sasl.oauthbearer.clock.skew.seconds sasl.oauthbearer.jwks.endpoint.retry.* sasl.oauthbearer.scope.claim.name \
+         sasl.oauthbearer.jwks.endpoint.retry.* sasl.oauthbearer.scope.claim.name \
          ssl.allow.dn.changes ssl.allow.san.changes ssl.keymanager.algorithm ssl.trustmanager.algorithm ssl.protocol \
          ssl.secure.random.implementation", NoEffect("Klamm's logins and TLS have fixed rules here")),
     row("sasl.kerberos.* delegation.token.expiry.* delegation.token.max.lifetime.ms", NoEffect("Klamm has neither Kerberos nor delegation tokens")),
-    row("max.connection.creation.rate quota.window.* controller.quota.* replication.quota.*", NoEffect("Klamm's rates are set with `klamm quota set`, and have no windows")),
+    row("max.connection.creation.rate", NoEffect("Klamm limits new connections only by address, with `klamm quota set --default-ip --connections`")),
+    row("quota.window.* controller.quota.* replication.quota.*", NoEffect("Klamm's quotas have no windows")),
     row("fetch.max.bytes max.incremental.fetch.session.cache.slots max.request.partition.size.limit telemetry.max.bytes", NoEffect("Klamm limits its responses and sessions by their memory")),
     row("group.coordinator.rebalance.protocols unstable.api.versions.enable unstable.feature.versions.enable", NoEffect("all of Klamm's protocols are always on")),
     row("group.consumer.min.* group.consumer.max.* group.share.min.* group.share.max.* group.streams.min.* group.streams.max.*", NoEffect("Klamm has its own limits for groups and their configs")),

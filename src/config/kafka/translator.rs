@@ -200,10 +200,10 @@ impl<'a> Translator<'a> {
             self.set_from(setting, "log.retention_ms", ms.max(-1));
         }
         if let Some(setting) = self.take("log.retention.bytes") {
-            // In Kafka 0 keeps only the active segment, as 1 does. In Klamm's config 0 is refused as a likely mistake.
+            // Klamm's config refuses 0 as a likely mistake.
             let bytes = match setting.number()? {
-                0 => 1,
-                bytes => bytes.max(-1),
+                ..0 => -1,
+                _ => self.bounded(setting, 1, i64::MAX)?,
             };
             self.set_from(setting, "log.retention_bytes", bytes);
         }
@@ -211,6 +211,10 @@ impl<'a> Translator<'a> {
             self.duration_ms([("log.roll.ms", 1), ("log.roll.hours", HOUR_MS)])?
         {
             self.set_from(setting, "log.segment_ms", ms);
+        }
+        let flush = ["log.flush.interval.ms", "log.flush.scheduler.interval.ms"];
+        if let Some(setting) = self.take_first(flush) {
+            self.set_from(setting, "defaults.log_flush_interval_ms", &*setting.value);
         }
         match self.take("log.cleaner.threads") {
             Some(setting) if setting.number()? == 0 => {

@@ -157,7 +157,7 @@ async fn home(
     }
     let cluster = &api.node.joined().await.context.cluster;
     ok(
-        json!({ "version": API_VERSION, "commit": format!("klamm-{VERSION}"), "kafka_cluster_id": cluster.id.0 }),
+        json!({ "version": API_VERSION, "commit": format!("klamm-{VERSION}"), "kafka_cluster_id": cluster.kafka_id.0 }),
     )
 }
 

@@ -1,9 +1,6 @@
 //! Which settings are valid.
 
-use std::collections::BTreeSet;
-
 use super::*;
-use crate::metadata::alter_configs::{ConfigChange, TopicConfigChanges, alter_topic_configs};
 use crate::metadata::topic_config::check_settings;
 use klamm_model::ErrorCode as E;
 
