@@ -175,3 +175,19 @@ fn the_source_may_need_tls_and_a_password_which_is_never_shown() {
         .with(&login)
         .cut_over();
 }
+
+#[test]
+fn a_target_that_would_send_its_clients_to_the_source_is_refused() {
+    let mut pair = Pair::start();
+    wire(&pair.source).create_topic("orders", 1, &[]);
+    pair.target.stop();
+    (pair.target).configure(&[("KLAMM__LISTENERS__KAFKA__ADVERTISED", &pair.source.kafka)]);
+    pair.target.restart();
+    let mirror = pair.mirror("orders");
+    mirror.expect(
+        &["cutover", "--quiet", "0s", "--wait", "60s"],
+        1,
+        "would go on using the source",
+    );
+    assert_ne!(mirror.status()["topics"][0]["state"], "cut_over");
+}

@@ -8,6 +8,7 @@ use klamm_model::{Collect, MIRROR_CUT_OVER_CONFIG, plural};
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
 
+use crate::addresses;
 use crate::blockers::Watch;
 use crate::cluster::{Bound, concurrently};
 use crate::groups::queues;
@@ -78,7 +79,10 @@ impl Cutover {
                 }
                 round => round?,
             };
-            deadline.get_or_insert(Instant::now() + wait.max(quiet));
+            if deadline.is_none() {
+                addresses::check_distinct(&self.mirror.source, &self.mirror.target).await?;
+                deadline = Some(Instant::now() + wait.max(quiet));
+            }
             verdict.blockers.append(&mut failures);
             verdict.blockers.sort();
             let is_pending = match verdict.blockers.first().map(|it| it.kind) {

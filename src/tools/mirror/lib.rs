@@ -16,6 +16,7 @@
 //! | `cutover`, `blockers` | decide whether it is safe to switch |
 
 mod acls;
+mod addresses;
 mod blockers;
 mod chunk;
 mod cluster;
