@@ -22,7 +22,8 @@ pub enum Unlisted {
 enum Stage {
     /// Only the registry can tell whether it will accept them.
     Schemas,
-    TopicsGroupsAndQuotas,
+    NewTopics,
+    Settings,
     NewDenials,
     NewGrants,
     OldGrants,
@@ -42,7 +43,8 @@ impl Stage {
                 Stage::OldGrantsOnCluster
             }
             Change::RemoveAcl(_) => Stage::OldGrants,
-            _ => Stage::TopicsGroupsAndQuotas,
+            Change::CreateTopic(_) => Stage::NewTopics,
+            _ => Stage::Settings,
         }
     }
 }
@@ -130,6 +132,7 @@ impl Plan {
             .filter(|count| existing.replicas != Some(*count));
         let resize = resize.map(|to| Change::SetReplicas {
             topic: topic.clone(),
+            from: existing.replicas,
             to,
         });
         // A higher min.insync.replicas must wait for its replicas, and fewer replicas for a lower minimum.

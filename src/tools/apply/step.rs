@@ -21,24 +21,30 @@ pub struct Step {
 
 pub enum Change {
     CreateTopic(NewTopic),
-    AddPartitions { topic: String, from: i32, to: i32 },
-    SetReplicas { topic: String, to: i16 },
+    AddPartitions {
+        topic: String,
+        from: i32,
+        to: i32,
+    },
+    SetReplicas {
+        topic: String,
+        /// `None` if the partitions differ.
+        from: Option<i16>,
+        to: i16,
+    },
     Configure(ConfigScope, Vec<Difference<String, String>>),
-    SetCompatibility { subject: String, level: String },
-    Register { subject: String, schema: NewSchema },
+    SetCompatibility {
+        subject: String,
+        level: String,
+    },
+    Register {
+        subject: String,
+        schema: NewSchema,
+    },
     SetQuotas(QuotaEntity, Vec<Difference<QuotaKind, f64>>),
     AddAcl(Acl),
     RemoveAcl(Acl),
     DeleteTopic(String),
-}
-
-impl Change {
-    pub fn new_acl(&self) -> Option<&Acl> {
-        match self {
-            Change::AddAcl(acl) => Some(acl),
-            _ => None,
-        }
-    }
 }
 
 /// `None` stands for a value that isn't set.
@@ -95,7 +101,10 @@ impl fmt::Display for Change {
             Change::AddPartitions { topic, from, to } => {
                 write!(f, "~ topic {topic}: partitions {from} -> {to}")
             }
-            Change::SetReplicas { topic, to } => write!(f, "~ topic {topic}: replicas -> {to}"),
+            Change::SetReplicas { topic, from, to } => {
+                let from = from.map_or("(various)".into(), |count| count.to_string());
+                write!(f, "~ topic {topic}: replicas {from} -> {to}")
+            }
             Change::Configure(scope, configs) => {
                 let configs = configs
                     .iter()

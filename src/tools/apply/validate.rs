@@ -11,11 +11,10 @@ use klamm_protocol::describe_configs::RESOURCE_TOPIC;
 use klamm_protocol::list_config_resources::RESOURCE_GROUP;
 use klamm_protocol::{create_partitions, create_topics, incremental_alter_configs as alter};
 
+use crate::creation::{self, TIMEOUT_MS};
 use crate::plan::Plan;
 use crate::step::{Change, Difference, Step};
 use crate::wanted::{Place, Wanted};
-
-const TIMEOUT_MS: i32 = 30_000;
 
 /// Returns the reasons, each with the line that is responsible.
 pub async fn validate(
@@ -31,19 +30,9 @@ pub async fn validate(
     // Together, since new topics can collide with each other, and share the limit on partitions.
     if !creations.is_empty() {
         let steps = BTreeMap::from_iter(creations.iter().map(|(step, topic)| (&topic.name, *step)));
-        let request = create_topics::Request {
-            topics: creations
-                .iter()
-                .map(|(_, topic)| creatable(topic))
-                .collect(),
-            timeout_ms: TIMEOUT_MS,
-            validate_only: true,
-        };
-        for result in Raw(client)
-            .call_controller::<create_topics::Api>(&request)
-            .await?
-            .topics
-        {
+        let request = creation::request(creations.iter().map(|(_, topic)| *topic), true);
+        let response = Raw(client).call_controller::<create_topics::Api>(&request);
+        for result in response.await?.topics {
             let step = steps.get(&result.name).copied();
             refusals.extend(step.zip(reason(result.error_code, result.error_message)));
         }
@@ -159,23 +148,6 @@ fn place<'a>(step: &'a Step, reason: &str, wanted: &'a Wanted) -> Option<&'a Pla
     });
     let first = mentions.min_by_key(|(position, shortness, _)| (*position, *shortness));
     first.map(|(.., place)| place).or(step.place.as_ref())
-}
-
-fn creatable(topic: &NewTopic) -> create_topics::CreatableTopic {
-    let configs = topic
-        .configs
-        .iter()
-        .map(|(name, value)| create_topics::CreatableTopicConfig {
-            name: name.clone(),
-            value: Some(value.clone()),
-        });
-    create_topics::CreatableTopic {
-        name: topic.name.clone(),
-        num_partitions: topic.partitions.unwrap_or(-1),
-        replication_factor: topic.replication_factor.unwrap_or(-1),
-        assignments: Vec::new(),
-        configs: configs.collect(),
-    }
 }
 
 fn alteration(scope: &ConfigScope, changes: &[Difference<String, String>]) -> alter::Request {

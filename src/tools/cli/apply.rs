@@ -4,9 +4,9 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use klamm_apply::{
-    Change, Current, Plan, Risk, Selection, Unlisted, Wanted, plan_schemas, validate,
+    Change, Current, Plan, Risk, Selection, Unlisted, Wanted, create_topics, plan_schemas, validate,
 };
-use klamm_client::{Admin, Client};
+use klamm_client::Client;
 use klamm_config::text_file;
 use klamm_model::plural;
 use klamm_serdes::RegistryClient;
@@ -77,7 +77,7 @@ impl Target {
         let (registry, cluster) = (self.registry()?, client.admin().describe_cluster().await?);
         match registry.cluster_id().await? {
             Some(other) if other != cluster.cluster_id => Err(CliError::failed(format!(
-                "the schema registry belongs to another cluster ({other}): name this cluster's with --registry"
+                "the schema registry belongs to another cluster ({other}): name this cluster's with --registry, or leave out the schemas"
             ))),
             _ => Ok(registry),
         }
@@ -139,7 +139,7 @@ pub async fn apply(args: Apply) -> Result<(), CliError> {
             "would make {}, with {missing}",
             plural(count, "change")
         )),
-        (false, true) => args.carry_out(&plan, &client.admin()).await,
+        (false, true) => args.carry_out(&plan, &client).await,
         (false, false) => Err(CliError::failed(format!(
             "nothing was changed: this plan needs {missing}"
         ))),
@@ -154,6 +154,13 @@ fn read(files: &[PathBuf]) -> Result<Wanted, CliError> {
                 let unreadable = |reason| CliError::failed(format!("stdin: {reason}"));
                 let text = text_file::read_from(io::stdin()).map_err(unreadable)?;
                 wanted.add_text(Path::new("stdin"), &text)?;
+            }
+            _ if file.is_dir() => {
+                let pattern = file.join("*.yaml");
+                return Err(CliError::Usage(format!(
+                    "name files, not a directory, such as {}",
+                    pattern.display()
+                )));
             }
             _ => wanted.add_file(file)?,
         }
@@ -177,17 +184,14 @@ impl Apply {
         missing.map(|(.., option)| option).collect()
     }
 
-    async fn carry_out(&self, plan: &Plan, admin: &Admin) -> Result<(), CliError> {
+    async fn carry_out(&self, plan: &Plan, client: &Client) -> Result<(), CliError> {
         let all = Vec::from_iter(plan.steps().map(|step| &step.change));
         let (changes, mut done) = (plural(all.len(), "change"), 0);
-        // One request adds all ACLs, since the first may lock out an operator whom the second admits.
-        let are_acls =
-            |first: &&Change, next: &&Change| first.new_acl().and(next.new_acl()).is_some();
-        for batch in all.chunk_by(are_acls) {
-            if let Err(error) = self.make(batch, admin).await {
+        for batch in all.chunk_by(|first, next| go_together(first, next)) {
+            if let Err(error) = self.make(batch, client).await {
                 warn(&format!("{}: {error}", batch[0]));
                 return Err(CliError::failed(format!(
-                    "stopped after {done} of {changes}"
+                    "stopped after at least {done} of {changes}; run it again for the rest"
                 )));
             }
             done += batch.len();
@@ -195,11 +199,18 @@ impl Apply {
         print(&format!("made {changes}"))
     }
 
-    async fn make(&self, batch: &[&Change], admin: &Admin) -> Result<(), CliError> {
+    async fn make(&self, batch: &[&Change], client: &Client) -> Result<(), CliError> {
+        let admin = &client.admin();
         match batch[0] {
-            Change::CreateTopic(topic) => admin.create_topic(topic).await?,
+            Change::CreateTopic(_) => {
+                let topics = batch.iter().filter_map(|change| match change {
+                    Change::CreateTopic(topic) => Some(topic),
+                    _ => None,
+                });
+                create_topics(client, &Vec::from_iter(topics)).await?;
+            }
             Change::AddPartitions { topic, to, .. } => admin.create_partitions(topic, *to).await?,
-            Change::SetReplicas { topic, to } => {
+            Change::SetReplicas { topic, to, .. } => {
                 reassign::resize(&self.target.bootstrap, admin, topic, *to as usize).await?;
             }
             Change::Configure(scope, configs) => {
@@ -220,7 +231,10 @@ impl Apply {
                 admin.alter_quotas(entity, &changes).await?;
             }
             Change::AddAcl(_) => {
-                let acls = batch.iter().filter_map(|change| change.new_acl().cloned());
+                let acls = batch.iter().filter_map(|change| match change {
+                    Change::AddAcl(acl) => Some(acl.clone()),
+                    _ => None,
+                });
                 admin.create_acls(&Vec::from_iter(acls)).await?;
             }
             Change::RemoveAcl(acl) => drop(admin.delete_acls(&acl.into()).await?),
@@ -228,4 +242,12 @@ impl Apply {
         }
         Ok(())
     }
+}
+
+/// New topics share requests for speed. New ACLs share one request, since the first may lock out an operator whom the second admits.
+fn go_together(first: &Change, next: &Change) -> bool {
+    matches!(
+        (first, next),
+        (Change::CreateTopic(_), Change::CreateTopic(_)) | (Change::AddAcl(_), Change::AddAcl(_))
+    )
 }
