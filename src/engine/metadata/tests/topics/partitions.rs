@@ -37,7 +37,15 @@ fn partitions_are_added() {
         }]
     };
     assert_eq!(decide(more(4, None)), Ok(added(&[&[1], &[2]])));
-    assert_eq!(decide(more(3, Some(&[&[2]]))), Ok(added(&[&[2]])));
+    let placed = decide(more(3, Some(&[&[2]]))).unwrap();
+    assert_eq!(placed[..1], added(&[&[2]]));
+    let [_, MetadataCommand::ChangePartitions { changes, .. }] = &placed[..] else {
+        panic!("the new partition isn't pinned: {placed:?}");
+    };
+    let pins = changes
+        .iter()
+        .map(|change| (change.partition, change.is_pinned));
+    assert!(pins.eq([(2, Some(true))]), "{changes:?}");
 }
 
 #[test]
