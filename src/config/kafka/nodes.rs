@@ -139,7 +139,7 @@ impl Translator<'_> {
                     .all(|address| self.is_own_controller(address, listeners)) =>
             {
                 return Err(servers.says(format!(
-                    "has other nodes, but not their ids: {VOTERS_ADVICE}"
+                    "has an address that isn't this node's controller listener. For a cluster, {VOTERS_ADVICE}"
                 )));
             }
             (None, Some(zookeeper)) if id > 1 || self.expects_replicas() => {

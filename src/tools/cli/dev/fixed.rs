@@ -76,7 +76,9 @@ impl FixedAddress {
             Some((host, port)) => (host, port.parse().ok().filter(|port| *port != 0)),
             None => (&*text, Some(bind.address.port())),
         };
-        match port.filter(|_| !host.is_empty() && !host.contains('/')) {
+        match port
+            .filter(|_| !host.contains('/') && !host.chars().all(|letter| letter.is_ascii_digit()))
+        {
             Some(port) => Ok((host.to_owned(), port)),
             None => Err(CliError::Usage(format!(
                 "--advertise must be a host with or without a port, such as kafka:9092, but is {text:?}"
