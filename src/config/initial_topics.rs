@@ -61,7 +61,10 @@ impl TryFrom<String> for InitialTopics {
         let entries = list.split([',', '\n']).map(str::trim);
         let topics = entries.filter(|entry| !entry.is_empty()).map(|entry| {
             InitialTopic::parse(entry).ok_or_else(|| {
-                format!("{entry:?} isn't NAME:PARTITIONS:REPLICAS, optionally followed by :compact or :delete")
+                format!(
+                    "{entry:?} isn't NAME:PARTITIONS:REPLICAS, optionally followed by \
+                     :compact or :delete"
+                )
             })
         });
         topics.collect::<Result<_, _>>().map(InitialTopics)

@@ -232,7 +232,10 @@ impl<'a> Translator<'a> {
             None => Protocol::named(name).or(is_controller.then_some(Protocol::Plaintext)),
         };
         protocol.ok_or_else(|| {
-            format!("listener.security.protocol.map must map {name} to PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL")
+            format!(
+                "listener.security.protocol.map must map {name} to PLAINTEXT, SSL, \
+                 SASL_PLAINTEXT or SASL_SSL"
+            )
         })
     }
 
@@ -246,7 +249,10 @@ impl<'a> Translator<'a> {
             (Some(advertised), _) if !advertised.host.is_empty() => Ok(advertised.host.clone()),
             _ if !endpoint.has_all_addresses() => Ok(endpoint.host.clone()),
             (_, Some(host)) => {
-                self.notice(format!("the listener {name} advertises this machine's name, {host}; advertised.listeners can name another"));
+                self.notice(format!(
+                    "the listener {name} advertises this machine's name, {host}; \
+                     advertised.listeners can name another"
+                ));
                 Ok(host.clone())
             }
             (_, None) => Err(format!("advertised.listeners must name a host for {name}")),

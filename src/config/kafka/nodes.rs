@@ -10,7 +10,8 @@ const LOOPBACK_HOSTS: [&str; 3] = ["localhost", "127.0.0.1", "[::1]"];
 const SESSION_MS: i64 = 9_000;
 /// Nodes on one machine add their id, modulo this, to the ports of Klamm's own listeners.
 const PORT_SHIFTS: i64 = 100;
-const VOTERS_ADVICE: &str = "list one, three or five of the brokers in controller.quorum.voters as ID@HOST:PORT, with a port of their own";
+const VOTERS_ADVICE: &str = "list one, three or five of the brokers in controller.quorum.voters as ID@HOST:PORT, with \
+     a port of their own";
 
 /// A node that votes.
 struct Voter {
@@ -55,7 +56,8 @@ impl Translator<'_> {
             && !roles.items().any(|role| role == "broker")
         {
             return Err(roles.says(format!(
-                "lacks broker, but Klamm has no separate controllers: remove this node, and {VOTERS_ADVICE}"
+                "lacks broker, but Klamm has no separate controllers: remove this node, and \
+                 {VOTERS_ADVICE}"
             )));
         }
         if !self.names_listeners() {
@@ -96,7 +98,12 @@ impl Translator<'_> {
         match Vec::from_iter(setting.items())[..] {
             _ if self.has_own("node.data_dir") => {}
             [dir] => self.set_from(setting, "node.data_dir", dir),
-            _ => return Err(setting.says("must name one directory: combine the disks with RAID or LVM, or run a node for each")),
+            _ => {
+                return Err(setting.says(
+                    "must name one directory: combine the disks with RAID or LVM, or run a node \
+                 for each",
+                ));
+            }
         }
         Ok(())
     }
@@ -139,12 +146,14 @@ impl Translator<'_> {
                     .all(|address| self.is_own_controller(address, listeners)) =>
             {
                 return Err(servers.says(format!(
-                    "has an address that isn't this node's controller listener. For a cluster, {VOTERS_ADVICE}"
+                    "has an address that isn't this node's controller listener. For a \
+                     cluster, {VOTERS_ADVICE}"
                 )));
             }
             (None, Some(zookeeper)) if id > 1 || self.expects_replicas() => {
                 return Err(zookeeper.says(format!(
-                    "can't lead Klamm to other brokers: {VOTERS_ADVICE}. If this is the only broker, remove the setting"
+                    "can't lead Klamm to other brokers: {VOTERS_ADVICE}. If this is the only \
+                     broker, remove the setting"
                 )));
             }
             (None, Some(zookeeper)) => self.notice(zookeeper.says(format!(
@@ -226,9 +235,13 @@ impl Translator<'_> {
                 .map(|Voter { id, host, port }| format!("{id}@{host}:{port}"));
             self.set("cluster.nodes", Vec::from_iter(nodes).join(","));
             match voters.len() {
-                1 | 3 | 5 => self.set("cluster.voters", klamm_model::join(voters.iter().map(|voter| voter.id), ",")),
+                1 | 3 | 5 => self.set(
+                    "cluster.voters",
+                    klamm_model::join(voters.iter().map(|voter| voter.id), ","),
+                ),
                 count => self.notice(format!(
-                    "controller.quorum.voters has {count} nodes, but only the first {} by id will vote",
+                    "controller.quorum.voters has {count} nodes, but only the first {} by id \
+                     will vote",
                     if count == 2 { "one" } else { "three" }
                 )),
             }
@@ -241,7 +254,10 @@ impl Translator<'_> {
         let host = self.advertised_host(inter_broker)?;
         self.set("listeners.peer.bind", inter_broker.bound.bind_with(port));
         self.set("listeners.peer.advertised", format!("{host}:{port}"));
-        self.notice(format!("this node has no controller listener, so the other nodes must be able to reach it at {host}:{port}"));
+        self.notice(format!(
+            "this node has no controller listener, so the other nodes must be able to reach \
+             it at {host}:{port}"
+        ));
         Ok(())
     }
 

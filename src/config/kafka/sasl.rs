@@ -67,9 +67,14 @@ impl Translator<'_> {
         inter_broker: &Listener,
     ) -> Translated<(Authentication, Vec<User>)> {
         let name = listener.name();
-        let mechanisms = self.take_of(listener, "sasl.enabled.mechanisms").ok_or_else(|| {
-            format!("the listener {name} needs sasl.enabled.mechanisms, since Klamm lacks Kafka's default, GSSAPI")
-        })?;
+        let mechanisms = self
+            .take_of(listener, "sasl.enabled.mechanisms")
+            .ok_or_else(|| {
+                format!(
+                    "the listener {name} needs sasl.enabled.mechanisms, since Klamm lacks Kafka's \
+                 default, GSSAPI"
+                )
+            })?;
         let (mut methods, mut users) = (Authentication::default(), Vec::new());
         let of_brokers = self.given.get("sasl.mechanism.inter.broker.protocol");
         let of_brokers = of_brokers.filter(|_| name == inter_broker.name());
@@ -104,7 +109,8 @@ impl Translator<'_> {
                 }
                 other => {
                     return Err(mechanisms.says(format!(
-                        "has {other}, but Klamm supports PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER"
+                        "has {other}, but Klamm supports PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 \
+                         and OAUTHBEARER"
                     )));
                 }
             }
@@ -115,7 +121,8 @@ impl Translator<'_> {
         }
         if let Some((user, password)) = brokers_user {
             self.notice(format!(
-                "{user} can log in on the listener {name} with the password in its JAAS config, until you change that config"
+                "{user} can log in on the listener {name} with the password in its JAAS \
+                 config, until you change that config"
             ));
             users.push((user, password));
         }
@@ -159,7 +166,8 @@ impl Translator<'_> {
         }
         if is_missing && methods.scram {
             self.notice(format!(
-                "Kafka's SCRAM users aren't in its config: create them again, or list them in klamm.{key} as NAME=PASSWORD"
+                "Kafka's SCRAM users aren't in its config: create them again, or list them in \
+                 klamm.{key} as NAME=PASSWORD"
             ));
         }
         Ok(users)
@@ -178,7 +186,11 @@ impl Translator<'_> {
         );
         match names.len() == passwords.len() {
             true => Ok(names.into_iter().zip(passwords).collect()),
-            false => Err("KAFKA_CLIENT_USERS and KAFKA_CLIENT_PASSWORDS must have the same number of entries, which commas, semicolons and spaces separate".to_owned()),
+            false => Err(
+                "KAFKA_CLIENT_USERS and KAFKA_CLIENT_PASSWORDS must have the same number of \
+                 entries, which commas, semicolons and spaces separate"
+                    .to_owned(),
+            ),
         }
     }
 
@@ -237,7 +249,10 @@ impl Translator<'_> {
         let (refresh, subject) = (take("jwks.endpoint.refresh.ms"), take("sub.claim.name"));
         if let Some(skew) = take("clock.skew.seconds") {
             if skew.number()? < CLOCK_SKEW_SECONDS {
-                return Err(skew.says(format!("is refused: Klamm accepts tokens for {CLOCK_SKEW_SECONDS} seconds after they expire")));
+                return Err(skew.says(format!(
+                    "is refused: Klamm accepts tokens for {CLOCK_SKEW_SECONDS} seconds after \
+                     they expire"
+                )));
             }
             self.bounded(skew, CLOCK_SKEW_SECONDS, CLOCK_SKEW_SECONDS)?;
         }

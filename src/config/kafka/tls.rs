@@ -33,7 +33,8 @@ impl Translator<'_> {
                 match (shared, given.first()) {
                     (Some(first), Some(other)) if first.value != other.value => {
                         return Err(first.says(format!(
-                            "and {} differ, but all of Klamm's listeners share one certificate and one trust store",
+                            "and {} differ, but all of Klamm's listeners share one \
+                             certificate and one trust store",
                             other.origin
                         )));
                     }
@@ -72,7 +73,10 @@ impl Translator<'_> {
         }
         match self.take_of(listener, "ssl.enabled.protocols") {
             Some(versions) if !versions.items().any(|version| version == "TLSv1.2") => {
-                Err(versions.says("lacks TLSv1.2, but Klamm always offers 1.2 and 1.3: remove the setting if those will do"))
+                Err(versions.says(
+                    "lacks TLSv1.2, but Klamm always offers 1.2 and 1.3: remove the setting \
+                     if those will do",
+                ))
             }
             _ => Ok(()),
         }

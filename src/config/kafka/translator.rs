@@ -131,7 +131,10 @@ impl<'a> Translator<'a> {
         if setting.origin.starts_with(LISTENER_PREFIX)
             && setting.origin.contains(char::is_uppercase)
         {
-            return Err(setting.says("is refused: Kafka ignores such a name unless it is in lower case, so correct it or remove it"));
+            return Err(setting.says(
+                "is refused: Kafka ignores such a name unless it is in lower case, so correct \
+                 it or remove it",
+            ));
         }
         let Some(row) = row_of(name) else {
             return Ok(());
@@ -146,7 +149,10 @@ impl<'a> Translator<'a> {
                         .any(|other| other.eq_ignore_ascii_case(value)) => {}
             Fate::Refused(advice, _) => return Err(setting.says(format!("is refused: {advice}"))),
             _ if name.starts_with(LISTENER_PREFIX) => {
-                return Err(setting.says("is refused: Klamm has one value for all listeners, so set it without the prefix"));
+                return Err(setting.says(
+                    "is refused: Klamm has one value for all listeners, so set it without the \
+                     prefix",
+                ));
             }
             Fate::Number(key) => self.set_from(setting, key, setting.number()?),
             Fate::Bounded(key, min, max) => {
@@ -227,7 +233,8 @@ impl<'a> Translator<'a> {
         }
         match self.take("remote.log.storage.system.enable") {
             Some(setting) if setting.flag()? && !self.has_own("remote.url") => Err(setting.says(
-                "needs a bucket: Klamm has no plugins, so set klamm.remote.url or KLAMM__REMOTE__URL (docs/operating/tiered-storage.md)",
+                "needs a bucket: Klamm has no plugins, so set klamm.remote.url or \
+                 KLAMM__REMOTE__URL (docs/operating/tiered-storage.md)",
             )),
             _ => Ok(()),
         }
@@ -257,7 +264,8 @@ impl<'a> Translator<'a> {
             && setting.number()? > in_sync
         {
             self.notice(setting.says(format!(
-                "has no effect: __share_group_state inherits min.insync.replicas={in_sync}, until you change that topic's config"
+                "has no effect: __share_group_state inherits min.insync.replicas={in_sync}, \
+                 until you change that topic's config"
             )));
         }
         Ok(())

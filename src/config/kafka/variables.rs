@@ -71,7 +71,11 @@ impl Given {
     /// Adds the settings in these variables. They override those of a file, as in the images.
     pub fn with_variables(mut self, variables: &Variables) -> Result<Given, Refusals> {
         if let Some(name) = COMMANDS.iter().find(|name| variables.contains_key(**name)) {
-            return Err(format!("{name} is refused: Klamm runs no commands, so put the result into the variable that needs it").into());
+            return Err(format!(
+                "{name} is refused: Klamm runs no commands, so put the result into the \
+                 variable that needs it"
+            )
+            .into());
         }
         let mut found = Given::default();
         for (variable, value) in variables {

@@ -144,7 +144,8 @@ impl Planner<'_> {
             if parsed.normalized_text() == text && stored.references == schema.references {
                 if let Some((latest, _)) = earlier.first() {
                     let reason = format!(
-                        "this schema is version {number} of {name}, but the latest is version {latest}"
+                        "this schema is version {number} of {name}, but the latest is version \
+                         {latest}"
                     );
                     self.plan.refuse(place, reason);
                 }
@@ -192,8 +193,15 @@ impl Planner<'_> {
                 .rfind(|number| [LATEST, *number].contains(&used.version));
             used.version = found.ok_or_else(|| {
                 CliError::failed(match used.version {
-                    LATEST => format!("neither the files nor the registry have the subject {}", target.subject),
-                    number => format!("the registry has no version {number} of {}; without a version, the latest is used", target.subject),
+                    LATEST => format!(
+                        "neither the files nor the registry have the subject {}",
+                        target.subject
+                    ),
+                    number => format!(
+                        "the registry has no version {number} of {}; without a version, the \
+                         latest is used",
+                        target.subject
+                    ),
                 })
             })?;
             target.version = used.version;
