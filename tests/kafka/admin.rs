@@ -133,7 +133,7 @@ async fn rdkafka_describes_and_alters_configs() {
         assert_eq!(config(&broker, name).await, expected, "{name}");
     }
     // rdkafka itself tells nobody that this was refused.
-    let change = AlterConfig::new(TOPIC).set("retention.bytes", "-2");
+    let change = AlterConfig::new(TOPIC).set("retention.bytes", "many");
     let refused = admin.alter_configs(&[change], &options).await;
     assert!(refused.is_ok(), "{refused:?}");
     let kept = described("5000", ConfigSource::DynamicTopic);
