@@ -7,9 +7,14 @@ use serde::de::value::Error;
 use serde::de::{DeserializeOwned, DeserializeSeed, Deserializer, SeqAccess, Visitor};
 use serde::forward_to_deserialize_any;
 
+const ATTEMPTS_MAX: usize = 10_000;
+
 /// A random message. The same seed gives the same message.
 pub fn message<T: DeserializeOwned>(seed: u64) -> T {
-    T::deserialize(&mut Random(seed | 1)).expect("every kind of field is made up here")
+    let mut random = Random(seed | 1);
+    // A number that stands for an enum may be none of its values.
+    let mut attempts = (0..ATTEMPTS_MAX).map(|_| T::deserialize(&mut random));
+    (attempts.find_map(Result::ok)).expect("every kind of field is made up here")
 }
 
 struct Random(u64);
