@@ -309,7 +309,7 @@ impl<'a> Translator<'a> {
         Ok(())
     }
 
-    /// Without a listener, sets the limits of `[listeners.kafka]`, which DescribeConfigs reports, and those that all share.
+    /// Without a listener, sets the limits of `[listeners.kafka]`, which DescribeConfigs reports. Both forms set the shared limits.
     fn limits(&mut self, listener: Option<&Listener>) -> Translated {
         let defaults = Config::default();
         let frame_bytes_min = (defaults.log.message_max_bytes + FRAME_OVERHEAD_BYTES) as i64;

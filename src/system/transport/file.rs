@@ -184,7 +184,7 @@ impl TlsFile {
         TlsError::in_file(&self.path, reason)
     }
 
-    /// All certificates of PEM or DER, or those that a function selects from a store.
+    /// All certificates of a PEM or DER file. From a store, the function for its format selects the certificates.
     fn select(
         &self,
         of_store: fn(&Store) -> Vec<CertificateDer<'static>>,

@@ -173,15 +173,16 @@ pub fn is_internal(name: &str) -> bool {
 /// Whether everybody may use some of the ACL's resources, since they have no ACL and `allow_everyone_if_no_acl_found` is set.
 async fn covers_open_resource(admin: &Admin, acl: &Acl) -> Result<bool, CliError> {
     // No other ACL is likely to name this user or such a resource.
-    const STRANGER: &str = "~";
+    const UNUSED_NAME: &str = "~";
     let name = match acl.pattern_type {
         _ if acl.resource_type == ResourceType::Cluster => CLUSTER_RESOURCE_NAME.to_owned(),
         PatternType::Literal => acl.resource_name.clone(),
-        PatternType::Prefixed => format!("{}{STRANGER}", acl.resource_name),
+        PatternType::Prefixed => format!("{}{UNUSED_NAME}", acl.resource_name),
     };
-    let (stranger, kind) = (Principal::user(STRANGER), acl.resource_type);
+    let user = Principal::user(UNUSED_NAME);
+    let kind = acl.resource_type;
     let resource = Resource { kind, name: &name };
-    let answer = admin.explain_access(Some(&stranger), None, Operation::Describe, resource);
+    let answer = admin.explain_access(Some(&user), None, Operation::Describe, resource);
     Ok(answer.await?.reason == REASON_OPEN_RESOURCE)
 }
 

@@ -12,10 +12,10 @@ use klamm_model::{BrokerId, lock};
 /// What has happened since the node started.
 #[derive(Clone, Copy, Default)]
 pub struct Changes {
-    /// Of partitions that this broker leads.
+    /// How often a partition that this broker leads has lost an in-sync replica, and gained a replica.
     shrinks: u64,
     expansions: u64,
-    /// While this node was the active controller.
+    /// The unclean elections while this node was the active controller.
     unclean_elections: u64,
 }
 
