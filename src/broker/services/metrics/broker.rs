@@ -129,12 +129,12 @@ pub fn totals(replicas: &Replicas) -> Vec<Series> {
     } else {
         0
     };
-    let offline = || {
-        let local = directory.partitions();
-        local.filter(|replica| replica.status().state() == State::Offline)
-    };
+    let local = directory.partitions();
+    let offline =
+        Vec::from_iter(local.filter(|replica| replica.status().state() == State::Offline));
     // Without a successor, such a replica remains the leader in the metadata.
-    let offline_leaders = offline()
+    let offline_leaders = offline
+        .iter()
         .filter_map(|replica| image.partition(replica.id()))
         .filter(|partition| partition.leader == replicas.cluster.node);
     let manager = "kafka_server_replicamanager";
@@ -168,13 +168,13 @@ pub fn totals(replicas: &Replicas) -> Vec<Series> {
         Series::single(
             &format!("{manager}_offlinereplicacount"),
             "Replicas on this broker whose log is offline",
-            offline().count(),
+            offline.len(),
         ),
         // Kafka gives up a whole directory after a disk error, and Klamm only the log that had the error.
         Series::single(
             "kafka_log_logmanager_offlinelogdirectorycount",
             "1 if a log in the data directory is offline, otherwise 0",
-            usize::from(offline().next().is_some()),
+            usize::from(!offline.is_empty()),
         ),
         Series::single(
             &format!("{controller}_activebrokercount"),
