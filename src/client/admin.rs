@@ -21,6 +21,7 @@ mod tokens;
 mod topics;
 mod transactions;
 mod users;
+mod validation;
 
 use std::time::Duration;
 

@@ -15,6 +15,16 @@ pub const AUDIT_TOPIC: &str = "__klamm_audit";
 pub const CONNECT_TOPIC: &str = "_klamm_connect";
 /// The topic with the offsets of source connectors.
 pub const CONNECT_OFFSETS_TOPIC: &str = "_klamm_connect_offsets";
+/// The names of all internal topics.
+pub const INTERNAL_TOPIC_NAMES: [&str; 7] = [
+    OFFSETS_TOPIC,
+    TRANSACTIONS_TOPIC,
+    SHARE_STATE_TOPIC,
+    SCHEMAS_TOPIC,
+    AUDIT_TOPIC,
+    CONNECT_TOPIC,
+    CONNECT_OFFSETS_TOPIC,
+];
 /// What the topics and groups of continuous queries begin with. [`Principal::sql_prefix`](crate::Principal::sql_prefix) adds
 /// their owner.
 pub const SQL_PREFIX: &str = "_klamm-sql.";

@@ -83,6 +83,29 @@ impl ConfigScope {
 /// A setting's name, the operation, and its value, which is `None` for [`AlterConfigOp::Delete`].
 pub type ConfigChange = (String, AlterConfigOp, Option<String>);
 
+pub(super) fn alteration(
+    scope: &ConfigScope,
+    changes: &[ConfigChange],
+) -> incremental_alter_configs::Request {
+    let (resource_type, resource_name) = scope.to_wire();
+    let configs =
+        changes.iter().map(
+            |(name, operation, value)| incremental_alter_configs::AlterableConfig {
+                name: name.clone(),
+                config_operation: *operation as i8,
+                value: value.clone(),
+            },
+        );
+    incremental_alter_configs::Request {
+        resources: vec![incremental_alter_configs::AlterConfigsResource {
+            resource_type,
+            resource_name,
+            configs: configs.collect(),
+        }],
+        validate_only: false,
+    }
+}
+
 impl Admin {
     /// All settings of a topic or broker, each with its source.
     pub async fn describe_configs(
@@ -141,33 +164,24 @@ impl Admin {
         scope: &ConfigScope,
         changes: &[ConfigChange],
     ) -> Result<(), ClientError> {
-        let (resource_type, resource_name) = scope.to_wire();
-        let configs = changes.iter().map(|(name, operation, value)| {
-            incremental_alter_configs::AlterableConfig {
-                name: name.clone(),
-                config_operation: *operation as i8,
-                value: value.clone(),
-            }
-        });
-        let request = incremental_alter_configs::Request {
-            resources: vec![incremental_alter_configs::AlterConfigsResource {
-                resource_type,
-                resource_name,
-                configs: configs.collect(),
-            }],
-            validate_only: false,
-        };
+        let result = self
+            .send_alteration(scope, &alteration(scope, changes))
+            .await?;
+        scope.check(result.error_code, result.error_message)
+    }
+
+    pub(super) async fn send_alteration(
+        &self,
+        scope: &ConfigScope,
+        request: &incremental_alter_configs::Request,
+    ) -> Result<incremental_alter_configs::AlterConfigsResourceResponse, ClientError> {
         let response = match scope {
             ConfigScope::Loggers(id) => {
-                self.call_broker::<incremental_alter_configs::Api>(Some(*id), &request)
+                self.call_broker::<incremental_alter_configs::Api>(Some(*id), request)
                     .await
             }
-            _ => {
-                self.change::<incremental_alter_configs::Api>(&request)
-                    .await
-            }
+            _ => self.change::<incremental_alter_configs::Api>(request).await,
         };
-        let result = only_result(response?.responses, "IncrementalAlterConfigs")?;
-        scope.check(result.error_code, result.error_message)
+        only_result(response?.responses, "IncrementalAlterConfigs")
     }
 }

@@ -8,6 +8,9 @@ use crate::{ClientError, TopicMetadata};
 use klamm_model::{BrokerId, ErrorCode, Offset, TopicId};
 use klamm_protocol::{Api, create_partitions, create_topics, delete_records, delete_topics};
 
+/// Few enough to be created within a request's usual timeout.
+const TOPICS_PER_REQUEST: usize = 50;
+
 /// A topic to be created.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NewTopic {
@@ -24,37 +27,76 @@ pub struct NewTopic {
     pub assignments: Vec<Vec<BrokerId>>,
 }
 
-impl Admin {
-    /// Creates a topic.
-    pub async fn create_topic(&self, topic: &NewTopic) -> Result<(), ClientError> {
-        let configs = topic.configs.iter();
+impl NewTopic {
+    fn to_wire(&self) -> create_topics::CreatableTopic {
+        let configs = self.configs.iter();
         let configs = configs.map(|(name, value)| create_topics::CreatableTopicConfig {
             name: name.clone(),
             value: Some(value.clone()),
         });
-        let assignments = (0..).zip(&topic.assignments);
+        let assignments = (0..).zip(&self.assignments);
         let assignments = assignments.map(|(partition_index, replicas)| {
             create_topics::CreatableReplicaAssignment {
                 partition_index,
                 broker_ids: replicas.clone(),
             }
         });
-        let request = create_topics::Request {
-            topics: vec![create_topics::CreatableTopic {
-                name: topic.name.clone(),
-                num_partitions: topic.partitions.unwrap_or(-1),
-                replication_factor: topic.replication_factor.unwrap_or(-1),
-                assignments: assignments.collect(),
-                configs: configs.collect(),
-            }],
-            timeout_ms: millis(CHANGE_TIMEOUT),
-            validate_only: false,
-        };
+        create_topics::CreatableTopic {
+            name: self.name.clone(),
+            num_partitions: self.partitions.unwrap_or(-1),
+            replication_factor: self.replication_factor.unwrap_or(-1),
+            assignments: assignments.collect(),
+            configs: configs.collect(),
+        }
+    }
+}
+
+pub(super) fn creation(topics: &[&NewTopic]) -> create_topics::Request {
+    create_topics::Request {
+        topics: topics.iter().map(|topic| topic.to_wire()).collect(),
+        timeout_ms: millis(CHANGE_TIMEOUT),
+        validate_only: false,
+    }
+}
+
+pub(super) fn growth(topic: &str, count: i32) -> create_partitions::Request {
+    create_partitions::Request {
+        topics: vec![create_partitions::CreatePartitionsTopic {
+            name: topic.to_string(),
+            count,
+            assignments: None,
+        }],
+        timeout_ms: millis(CHANGE_TIMEOUT),
+        validate_only: false,
+    }
+}
+
+impl Admin {
+    /// Creates a topic.
+    pub async fn create_topic(&self, topic: &NewTopic) -> Result<(), ClientError> {
+        let request = creation(&[topic]);
         let response = self.call_within_quota::<create_topics::Api>(&request, |response| {
             response.topics.first().map(|result| result.error_code)
         });
         let result = only_result(response.await?.topics, "CreateTopics")?;
         check_topic(&topic.name, result.error_code, result.error_message)
+    }
+
+    /// Creates many topics faster than [`Admin::create_topic`], since each request waits for the disks of the metadata
+    /// quorum. If it fails, some of the topics may have been created.
+    pub async fn create_topics(&self, topics: &[&NewTopic]) -> Result<(), ClientError> {
+        for topics in topics.chunks(TOPICS_PER_REQUEST) {
+            let response = self.change::<create_topics::Api>(&creation(topics)).await?;
+            let is_created = |name: &str| {
+                (response.topics.iter())
+                    .any(|result| result.name == name && result.error_code == ErrorCode::None)
+            };
+            // Alone, a topic waits for its quota or fails with the reason.
+            for topic in topics.iter().filter(|topic| !is_created(&topic.name)) {
+                self.create_topic(topic).await?;
+            }
+        }
+        Ok(())
     }
 
     /// Deletes a topic and all its records. For an internal topic it fails, and the error says what would be lost.
@@ -122,15 +164,7 @@ impl Admin {
 
     /// Adds partitions to a topic, so that it has `count` in all.
     pub async fn create_partitions(&self, topic: &str, count: i32) -> Result<(), ClientError> {
-        let request = create_partitions::Request {
-            topics: vec![create_partitions::CreatePartitionsTopic {
-                name: topic.to_string(),
-                count,
-                assignments: None,
-            }],
-            timeout_ms: millis(CHANGE_TIMEOUT),
-            validate_only: false,
-        };
+        let request = growth(topic, count);
         let response = self.call_within_quota::<create_partitions::Api>(&request, |response| {
             response.results.first().map(|result| result.error_code)
         });

@@ -353,6 +353,12 @@ mod tests {
     }
 
     #[test]
+    fn tools_know_the_names_of_all_internal_topics() {
+        let declared = Vec::from_iter(INTERNAL_TOPICS.iter().map(|topic| topic.name));
+        assert_eq!(declared, klamm_model::INTERNAL_TOPIC_NAMES);
+    }
+
+    #[test]
     fn the_private_names_are_those_of_the_private_topics() {
         for topic in INTERNAL_TOPICS {
             assert_eq!(

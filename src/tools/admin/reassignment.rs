@@ -6,7 +6,9 @@ mod throttle;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use klamm_client::{Admin, ClientError, PartitionOutcome, PartitionTarget, Reassigning};
+use klamm_client::{
+    Admin, ClientError, PartitionOutcome, PartitionTarget, Reassigning, TopicMetadata,
+};
 use klamm_model::{BrokerId, Collect, Pinning};
 
 use crate::AdminError;
@@ -35,10 +37,29 @@ pub enum State {
 
 /// The placement of all partitions, as it will be when the running moves are done.
 pub async fn current(admin: &Admin) -> Result<Vec<Placement>, ClientError> {
-    let moving = running(admin).await?;
-    let topics = admin.newest_topics().await?;
+    let moves = admin.list_reassignments().await?;
+    Ok(after_moves(&admin.newest_topics().await?, moves))
+}
+
+/// Like [`current`], for these topics, or for all if none is named. Fails if a topic doesn't exist.
+pub async fn current_of(admin: &Admin, topics: &[String]) -> Result<Vec<Placement>, AdminError> {
+    let mut placed = current(admin).await?;
+    placed.retain(|partition| topics.is_empty() || topics.contains(&partition.topic));
+    let found = placed
+        .iter()
+        .map(|partition| &partition.topic)
+        .collect_set();
+    match topics.iter().find(|topic| !found.contains(topic)) {
+        Some(missing) => Err(AdminError::UnknownTopic(missing.clone())),
+        None => Ok(placed),
+    }
+}
+
+/// The placement of these topics' partitions when the moves are done.
+pub fn after_moves(topics: &[TopicMetadata], moves: Vec<Reassigning>) -> Vec<Placement> {
+    let moving = by_partition(moves);
     let mut placements = Vec::new();
-    for topic in &topics {
+    for topic in topics {
         for partition in &topic.partitions {
             let moving = moving.get(&(topic.name.to_string(), partition.index));
             let stays = |id: &BrokerId| moving.is_none_or(|it| !it.removing.contains(id));
@@ -49,7 +70,7 @@ pub async fn current(admin: &Admin) -> Result<Vec<Placement>, ClientError> {
             });
         }
     }
-    Ok(placements)
+    placements
 }
 
 /// Plans to spread these topics evenly over the brokers, and over no others. Without topics, it plans for all.
@@ -58,12 +79,7 @@ pub async fn plan(
     topics: &[String],
     brokers: &Brokers,
 ) -> Result<Vec<Placement>, AdminError> {
-    let mut current = current(admin).await?;
-    let exists = |topic: &str| current.iter().any(|partition| partition.topic == topic);
-    if let Some(missing) = topics.iter().find(|topic| !exists(topic)) {
-        return Err(AdminError::UnknownTopic(missing.clone()));
-    }
-    current.retain(|partition| topics.is_empty() || topics.contains(&partition.topic));
+    let current = current_of(admin, topics).await?;
     Ok(changed(&current, balance(&current, brokers)?))
 }
 

@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use klamm_admin::reassignment;
 use klamm_client::raw::Raw;
-use klamm_client::{Admin, Client, TopicMetadata};
+use klamm_client::{Admin, Client};
 use klamm_command::error::CliError;
 use klamm_model::{
-    Acl, AclFilter, Addresses, CLUSTER_RESOURCE_NAME, ErrorCode, MIRROR_CUT_OVER_CONFIG,
-    MIRROR_SOURCE_CONFIG, Operation, PatternType, Principal, QuotaEntity, Resource, ResourceType,
-    SQL_PREFIX,
+    Acl, AclFilter, Addresses, CLUSTER_RESOURCE_NAME, ErrorCode, INTERNAL_TOPIC_NAMES,
+    MIRROR_CUT_OVER_CONFIG, MIRROR_SOURCE_CONFIG, Operation, PatternType, Principal, QuotaEntity,
+    Resource, ResourceType, SQL_PREFIX,
 };
 use klamm_protocol::describe_configs::{
     self, ConfigSource, DescribeConfigsResource, DescribeConfigsResourceResult, RESOURCE_TOPIC,
@@ -29,16 +29,6 @@ pub const CONFIGS_OF_COMMANDS: [&str; 4] = [
     MIRROR_CUT_OVER_CONFIG,
     "leader.replication.throttled.replicas",
     "follower.replication.throttled.replicas",
-];
-
-const INTERNAL_TOPICS: [&str; 7] = [
-    klamm_model::AUDIT_TOPIC,
-    klamm_model::CONNECT_OFFSETS_TOPIC,
-    klamm_model::CONNECT_TOPIC,
-    klamm_model::OFFSETS_TOPIC,
-    klamm_model::SCHEMAS_TOPIC,
-    klamm_model::SHARE_STATE_TOPIC,
-    klamm_model::TRANSACTIONS_TOPIC,
 ];
 
 /// The configs of a topic or a group.
@@ -143,12 +133,25 @@ impl Current {
     }
 
     async fn read_topics(&mut self, client: &Client, names: &Names<'_>) -> Result<(), CliError> {
-        let mut topics = client.admin().newest_topics().await?;
+        let admin = client.admin();
+        // Before the topics, or else the old replicas of a move that ends in between would count.
+        let moves = match admin.list_reassignments().await {
+            // Only the moves need a right on the cluster.
+            Err(error) if error.code() == Some(ErrorCode::ClusterAuthorizationFailed) => Vec::new(),
+            moves => moves?,
+        };
+        let mut topics = admin.newest_topics().await?;
         topics.retain(|topic| !topic.is_internal && !is_internal(&topic.name));
         if let Names::Only(names) = names {
             topics.retain(|topic| names.contains(&*topic.name));
         }
-        let mut replicas = replica_counts(client, &topics).await?;
+        let mut replicas = BTreeMap::<String, BTreeSet<usize>>::new();
+        for placed in reassignment::after_moves(&topics, moves) {
+            replicas
+                .entry(placed.topic)
+                .or_default()
+                .insert(placed.replicas.len());
+        }
         let names = Vec::from_iter(topics.iter().map(|topic| topic.name.to_string()));
         let mut settings = settings(client, RESOURCE_TOPIC, &names).await?;
         for (name, described) in names.into_iter().zip(topics) {
@@ -167,7 +170,7 @@ impl Current {
 
 /// Whether the brokers or a continuous query own the topic or group, even if it doesn't exist yet.
 pub fn is_internal(name: &str) -> bool {
-    INTERNAL_TOPICS.contains(&name) || name.starts_with(SQL_PREFIX)
+    INTERNAL_TOPIC_NAMES.contains(&name) || name.starts_with(SQL_PREFIX)
 }
 
 /// Whether everybody may use some of the ACL's resources, since they have no ACL and `allow_everyone_if_no_acl_found` is set.
@@ -192,31 +195,6 @@ pub fn canonical(mut acl: Acl) -> Acl {
         acl.host = address.to_string().into();
     }
     acl
-}
-
-/// The numbers of replicas that each topic's partitions will have when the running moves are done.
-async fn replica_counts(
-    client: &Client,
-    topics: &[TopicMetadata],
-) -> Result<BTreeMap<String, BTreeSet<usize>>, CliError> {
-    let mut counts = BTreeMap::<String, BTreeSet<usize>>::new();
-    match reassignment::current(&client.admin()).await {
-        // Only the moves need a right on the cluster.
-        Err(error) if error.code() == Some(ErrorCode::ClusterAuthorizationFailed) => {
-            for topic in topics {
-                let partitions = topic.partitions.iter();
-                let of_topic = partitions.map(|partition| partition.replicas.len());
-                counts.insert(topic.name.to_string(), of_topic.collect());
-            }
-        }
-        placements => {
-            for placed in placements? {
-                let of_topic = counts.entry(placed.topic).or_default();
-                of_topic.insert(placed.replicas.len());
-            }
-        }
-    }
-    Ok(counts)
 }
 
 async fn configured_groups(client: &Client) -> Result<Vec<String>, CliError> {

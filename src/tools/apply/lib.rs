@@ -8,12 +8,10 @@
 //! | `plan`, `step`, `risk` | The difference as steps, and which of them need consent. These are pure. |
 //! | `schemas` | The same for a schema registry |
 //! | `validate` | Has the cluster check the steps before the first is taken |
-//! | `creation` | Creates topics in batches |
 //! | `export` | Writes what the cluster has as a file |
 
 #![expect(missing_docs, reason = "only Klamm's own programs use it")]
 
-mod creation;
 mod current;
 mod export;
 mod format;
@@ -25,7 +23,6 @@ mod strimzi;
 mod validate;
 mod wanted;
 
-pub use creation::create_topics;
 pub use current::{Current, Selection};
 pub use export::export;
 pub use plan::{Plan, Unlisted};

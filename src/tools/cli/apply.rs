@@ -4,7 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use klamm_apply::{
-    Change, Current, Plan, Risk, Selection, Unlisted, Wanted, create_topics, plan_schemas, validate,
+    Change, Current, Plan, Risk, Selection, Unlisted, Wanted, plan_schemas, validate,
 };
 use klamm_client::Client;
 use klamm_config::text_file;
@@ -207,7 +207,7 @@ impl Apply {
                     Change::CreateTopic(topic) => Some(topic),
                     _ => None,
                 });
-                create_topics(client, &Vec::from_iter(topics)).await?;
+                admin.create_topics(&Vec::from_iter(topics)).await?;
             }
             Change::AddPartitions { topic, to, .. } => admin.create_partitions(topic, *to).await?,
             Change::SetReplicas { topic, to, .. } => {

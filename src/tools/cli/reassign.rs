@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 
+use klamm_admin::brokers;
 use klamm_admin::placement::{self, Placement};
 use klamm_admin::reassignment::{self, State, Throttles};
-use klamm_admin::{AdminError, brokers};
 use klamm_client::{Admin, PartitionOutcome};
 use klamm_config::text_file;
 use klamm_model::{BrokerId, Collect, Pinning};
@@ -186,11 +186,7 @@ pub async fn resize(
     topic: &str,
     factor: usize,
 ) -> Result<(), CliError> {
-    let mut placed = reassignment::current(admin).await?;
-    placed.retain(|partition| partition.topic == topic);
-    if placed.is_empty() {
-        return Err(AdminError::UnknownTopic(topic.to_owned()).into());
-    }
+    let placed = reassignment::current_of(admin, &[topic.to_owned()]).await?;
     let brokers = without_cordoned(bootstrap, admin, brokers::active(admin).await?).await;
     let planned = placement::resize(&placed, factor, &brokers)?;
     move_and_wait(admin, &placed, &planned).await
@@ -360,15 +356,7 @@ async fn cancel(args: Cancel) -> Result<(), CliError> {
 
 async fn release(args: Release) -> Result<(), CliError> {
     let admin = args.bootstrap.admin().await?;
-    let mut placed = reassignment::current(&admin).await?;
-    placed.retain(|partition| args.all || args.topics.contains(&partition.topic));
-    let found = placed
-        .iter()
-        .map(|partition| &partition.topic)
-        .collect_set();
-    if let Some(missing) = args.topics.iter().find(|topic| !found.contains(topic)) {
-        return Err(AdminError::UnknownTopic(missing.clone()).into());
-    }
+    let placed = reassignment::current_of(&admin, &args.topics).await?;
     let mut outcomes = Vec::new();
     let report = |outcome| outcomes.push(outcome);
     reassignment::start_with(&admin, &placed, Pinning::Release, report).await?;

@@ -1,6 +1,6 @@
 //! `klamm topic replicate`: gives the topics of a cluster that has grown more replicas.
 
-use klamm_admin::{AdminError, brokers, placement, reassignment};
+use klamm_admin::{brokers, placement, reassignment};
 
 use crate::cluster::cordon::without_cordoned;
 use crate::connection::Bootstrap;
@@ -31,19 +31,13 @@ pub struct Args {
 
 pub async fn run(args: Args) -> Result<(), CliError> {
     let admin = args.bootstrap.admin().await?;
-    let mut placed = reassignment::current(&admin).await?;
-    let exists = |topic: &str| placed.iter().any(|it| it.topic == topic);
-    if let Some(missing) = args.topics.iter().find(|topic| !exists(topic)) {
-        return Err(AdminError::UnknownTopic(missing.clone()).into());
-    }
+    let mut placed = reassignment::current_of(&admin, &args.topics).await?;
     let factor = match args.replication_factor {
         Some(factor) => factor.into(),
         // Brokers that are down count, so that an outage doesn't lower it.
         None => (admin.describe_cluster().await?.brokers.len()).clamp(2, USUAL_FACTOR),
     };
-    placed.retain(|it| {
-        it.replicas.len() <= factor && (args.topics.is_empty() || args.topics.contains(&it.topic))
-    });
+    placed.retain(|partition| partition.replicas.len() <= factor);
     let brokers = without_cordoned(&args.bootstrap, &admin, brokers::active(&admin).await?).await;
     let planned = placement::resize(&placed, factor, &brokers)?;
     if args.plan {
