@@ -98,7 +98,9 @@ impl MapProcessor for Over {
     }
 
     fn on_timer(&self, name: &[u8], scope: &mut Scope<'_, '_>) -> Result {
-        self.revise(waiting::release(name, scope)?, scope)
+        // The rows have the same time, but may differ in the rest of their order. Only the final winner may be written.
+        let rows = waiting::release(name, scope)?;
+        self.revise(self.candidates(rows), scope)
     }
 }
 

@@ -90,6 +90,8 @@ impl Random {
     }
 
     fn records(&mut self) -> Vec<Input> {
+        // With the longer unit, many records have the same time.
+        let unit = self.0.choice([500, 500, 4000]).unwrap();
         let record = |index: i64| {
             let k = self.pick(&[r#""x""#, r#""y""#, r#""z""#, r#""xx""#, r#""""#, "null"]);
             let n = self.pick(&["-3", "0", "1", "2", "2", "7", "null"]);
@@ -100,7 +102,7 @@ impl Random {
                 key: self.0.u8(..7).to_string(),
                 value: (self.0.u8(..8) > 0)
                     .then(|| format!(r#"{{"k": {k}, "n": {n}, "x": {x}, "list": {list}}}"#)),
-                timestamp: 100_000 + 500 * (index + self.0.i64(0..8)),
+                timestamp: 100_000 + 500 * (index + self.0.i64(0..8)) / unit * unit,
             }
         };
         (0..36).map(record).collect()
@@ -110,7 +112,7 @@ impl Random {
     fn statement(&mut self) -> ((&'static str, &'static str), String) {
         let with_grace = (self.pick(&["STREAM", "TABLE"]), GRACE);
         let [one, other] = [(); 2].map(|()| self.unchanging());
-        match self.0.u8(..19) {
+        match self.0.u8(..21) {
             0 => (("STREAM", ""), self.join(&one, "INNER", &other, "")),
             1 => {
                 let window = self.pick(&WINDOWS);
@@ -167,6 +169,24 @@ impl Random {
                         session,
                         "GROUP BY 1, 2",
                     ),
+                )
+            }
+            12 | 13 => {
+                let (rank, ties) = self
+                    .0
+                    .choice([
+                        ("row_number", TIES),
+                        ("rank", ", n"),
+                        ("dense_rank", ", n DESC"),
+                    ])
+                    .unwrap();
+                let first = format!(
+                    "{rank}() OVER (PARTITION BY k ORDER BY t{ties}) <= {}",
+                    self.pick(&["1", "1", "2"])
+                );
+                (
+                    ("STREAM", GRACE),
+                    format!("SELECT * FROM ({one}) s QUALIFY {first}"),
                 )
             }
             _ => (("TABLE", ""), self.query(3)),
