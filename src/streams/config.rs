@@ -17,6 +17,7 @@ pub struct Config {
     pub(crate) uses_event_time: bool,
     pub(crate) idle_timeout_ms: i64,
     pub(crate) live_delay_ms: Option<i64>,
+    pub(crate) waits_for_idle_partitions: bool,
     pub(crate) upstreams: BTreeMap<String, Upstream>,
     pub(crate) future_tolerance_ms: i64,
     pub(crate) session_timeout: Duration,
@@ -35,6 +36,7 @@ impl Config {
             uses_event_time: true,
             idle_timeout_ms: 10_000,
             live_delay_ms: None,
+            waits_for_idle_partitions: false,
             upstreams: BTreeMap::new(),
             future_tolerance_ms: 60_000,
             session_timeout: Duration::from_secs(10),
@@ -78,6 +80,22 @@ impl Config {
     pub fn idle_only_when_live(mut self, delay: Duration) -> Config {
         self.live_delay_ms = Some(millis(delay));
         self
+    }
+
+    /// Lets an idle partition hold windows open until it gets a record, so that a producer's pause makes no record late. The idle
+    /// timeout still applies to an input with an [upstream](Config::upstream), and to an operator whose inputs have moved on.
+    pub fn wait_for_idle_partitions(mut self) -> Config {
+        self.waits_for_idle_partitions = true;
+        self
+    }
+
+    /// After this long, an idle partition without an upstream no longer holds event time back.
+    pub(crate) fn patience_ms(&self) -> i64 {
+        if self.waits_for_idle_partitions {
+            i64::MAX
+        } else {
+            self.idle_timeout_ms
+        }
     }
 
     /// For a topology without windows and timers, which then costs less while it is idle. Event time no longer passes through

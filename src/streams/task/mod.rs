@@ -159,7 +159,8 @@ impl Task {
         if is_input {
             if time == NO_TIME {
                 if self.layout.upstream(source).is_none() {
-                    self.state.inputs[source].record_without_time(now, timeout);
+                    self.state.inputs[source]
+                        .record_without_time(now, self.layout.config.patience_ms());
                 }
             } else if self.state.inputs[source].record(time, now) >= timeout {
                 // Later stages must learn that this task is no longer idle before they get its records.
@@ -230,7 +231,7 @@ impl Task {
             self.state.inputs[source].stayed_quiet(
                 elapsed_ms,
                 now,
-                self.layout.config.idle_timeout_ms,
+                self.layout.config.patience_ms(),
             );
         }
     }

@@ -54,6 +54,17 @@ fn timers_of_the_wall_clock_ignore_event_time_and_the_state_can_be_queried() {
 }
 
 #[test]
+fn a_pause_can_leave_event_time_where_it_is() {
+    let config = Config::new("test").wait_for_idle_partitions();
+    let mut pipe = Pipe::with(config, |stream| {
+        stream.process("sums", Debounce(|scope| scope.after(SECOND)))
+    });
+    let now = pipe.driver.wall_clock().0;
+    assert!(pipe.send("a", 1, now).is_empty() && pipe.wait(MINUTE).is_empty());
+    assert_eq!(pipe.send("b", 2, now + 1000), [1]);
+}
+
+#[test]
 fn the_idle_timeout_can_wait_for_current_records() {
     let config = Config::new("test").idle_only_when_live(2 * MINUTE);
     let mut pipe = Pipe::with(config, |it| {
