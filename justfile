@@ -208,6 +208,11 @@ chaos-sql MINUTES='60' SEED='1':
     cargo build --package klamm-sql
     KLAMM_CHAOS_SECONDS=$(({{MINUTES}} * 60)) KLAMM_SEED={{SEED}} cargo test --test sql chaos:: -- --ignored --nocapture
 
+# Random expressions and queries beside PostgreSQL, for MINUTES; a seed repeats them
+search-sql MINUTES='60' SEED='1':
+    cargo build --package klamm-sql
+    KLAMM_CHAOS_SECONDS=$(({{MINUTES}} * 60)) KLAMM_SEED={{SEED}} cargo test --test sql a_long_search -- --ignored --nocapture
+
 # A .tar.gz and a .deb with the binaries, the config, systemd units and shell completions, in target/package
 package:
     packaging/build.sh

@@ -65,9 +65,9 @@ impl Terminal {
         progress.suspend(|| rows.notices.iter().for_each(|it| warn(it)));
         let mut printer = if rows.are_endless {
             progress.finish_and_clear();
-            Printer::start_endless(self.format, &rows.columns.schema)?
+            Printer::start_endless(self.format, &rows.columns.visible_schema())?
         } else {
-            Printer::start(self.format, &rows.columns.schema)?
+            Printer::start(self.format, &rows.columns.visible_schema())?
         };
         while let Some(batch) = rows.batches.try_next().await? {
             progress.suspend(|| printer.print(&batch))?;

@@ -13,7 +13,7 @@ pub fn file(path: &str) -> PathBuf {
 }
 
 #[track_caller]
-fn run(command: &mut Command) -> String {
+pub fn run(command: &mut Command) -> String {
     Ended(command.output().unwrap()).stdout()
 }
 

@@ -65,6 +65,9 @@ pub struct Field {
     /// Whether that had integers that a double can't hold.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_large_integers: bool,
+    /// Whether its doubles were integers when a continuous query began. The query goes on computing with them as before.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_widened: bool,
     /// A query has declared it without quotes.
     pub ignores_case: bool,
     /// Set if `name` is from an earlier version of the schema.
@@ -96,6 +99,7 @@ impl Field {
             kind,
             is_inferred: false,
             has_large_integers: false,
+            is_widened: false,
             ignores_case: false,
             current_name: None,
             time_kind: None,

@@ -5,6 +5,7 @@
 mod aggregates;
 mod checked;
 mod intervals;
+mod postgres;
 mod text;
 mod time;
 mod windows;
@@ -14,6 +15,7 @@ pub use aggregates::{
 };
 pub use checked::{checked_function, checked_operator};
 pub use intervals::in_days;
+pub use postgres::*;
 pub use text::{JsonOperators, text_function, text_functions, texts};
 pub use time::{Target, instant_and_zone, is_utc, last_instant_of, time_functions};
 pub use windows::{MILLISECONDS, interval_micros, pane_of, time_of, window_functions, window_of};

@@ -8,6 +8,8 @@ use datafusion::logical_expr::{Expr, ExprSchemable, Operator, cast, lit};
 use datafusion::sql::sqlparser::ast::BinaryOperator::{Divide, Minus, Multiply, Plus};
 use klamm_value::Decimal;
 
+use crate::Dialect;
+
 /// A double keeps this many digits of what was written.
 const DIGITS_MAX: i32 = f64::DIGITS as i32;
 /// More would leave a product too few digits before its point.
@@ -15,7 +17,7 @@ const SCALE_MAX: i32 = 9;
 
 /// Makes a literal a decimal where it is added to, subtracted from or multiplied with one.
 #[derive(Debug)]
-pub struct DecimalLiterals;
+pub struct DecimalLiterals(pub Dialect);
 
 impl ExprPlanner for DecimalLiterals {
     fn plan_binary_op(
@@ -24,10 +26,10 @@ impl ExprPlanner for DecimalLiterals {
         input: &DFSchema,
     ) -> Result<PlannerResult<RawBinaryExpr>> {
         let is_decimal = |it: &Expr| matches!(it.get_type(input), Ok(DataType::Decimal128(..)));
-        // A quotient of decimals has only four more places than its dividend, so one with such a literal stays a double.
+        // In that dialect a quotient of decimals has only four more places, so a quotient with such a literal stays a double.
         for operand in [&mut expr.left, &mut expr.right] {
             let is_literal = |it: &Expr| Ok(it.as_literal().is_some() && is_decimal(it));
-            if expr.op == Divide && operand.exists(is_literal)? {
+            if self.0 == Dialect::Second && expr.op == Divide && operand.exists(is_literal)? {
                 *operand = cast(operand.clone(), DataType::Float64);
             }
         }
@@ -65,7 +67,8 @@ fn with_decimals(expr: Expr) -> Transformed<Expr> {
     }
 }
 
-fn decimal(number: f64) -> Option<Expr> {
+/// `None` if the number has too many digits.
+pub fn decimal(number: f64) -> Option<Expr> {
     let exact: Decimal = number.to_string().parse().ok()?;
     let (digits, scale) = (exact.precision().max(exact.scale()), exact.scale());
     let unscaled = i128::try_from(exact.unscaled()).ok()?;

@@ -3,6 +3,7 @@
 mod debezium;
 mod decimals;
 mod declared;
+mod dialect;
 mod exact;
 mod grouped_lists;
 mod lateral;
@@ -23,18 +24,18 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::{Field, FieldRef};
 use datafusion::common::{Result, TableReference};
 use datafusion::datasource::TableProvider;
+use datafusion::execution::SessionStateBuilder;
 use datafusion::execution::runtime_env::RuntimeEnv;
-use datafusion::execution::{FunctionRegistry, SessionStateBuilder};
 use datafusion::functions_aggregate::percentile_cont::percentile_cont_udaf;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::logical_expr::planner::TypePlanner;
-use datafusion::prelude::{SQLOptions, SessionConfig, SessionContext};
+use datafusion::prelude::{SessionConfig, SessionContext};
 use datafusion::sql::sqlparser::ast;
 use klamm_sql_data::Type;
-use klamm_sql_functions::{ExactPercentile, JsonOperators, text_functions, window_functions};
+use klamm_sql_functions::{ExactPercentile, text_functions, window_functions};
 use klamm_sql_read::Source;
-use serde::{Deserialize, Serialize};
 
+pub use dialect::{Dialect, number_name, visible_name};
 pub use options::{Encoding, Options, Target, parse_duration};
 pub use select::{Select, Sources, Table, Uses};
 pub use sessions::{MISPLACED_SESSION, expand_sessions, session_of};
@@ -42,26 +43,10 @@ pub use spelling::resolve;
 pub use statement::{Create, Emit, Input, Insert, Kind, Statement, is_complete, parse, parse_each};
 pub use time::{arguments_of, fill, text_of};
 pub use values::cells_of;
-pub use walk::{visit, visit_expressions_mut, visit_mut, visit_relations, visit_relations_mut};
-
-/// The rules by which a query is planned. A stored query keeps them, since its state, keys and schema depend on them.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub enum Dialect {
-    /// Times and decimal literals are computed as in DataFusion, and a stream writes the column `_key` as text.
-    #[default]
-    #[serde(rename = "0.3")]
-    First,
-    /// The rules of each new query.
-    #[serde(rename = "0.4")]
-    Current,
-}
-
-impl Dialect {
-    /// Whether the rules are [`Dialect::First`].
-    pub fn is_first(&self) -> bool {
-        *self == Dialect::First
-    }
-}
+pub use walk::{
+    visit, visit_expressions, visit_expressions_mut, visit_mut, visit_relations,
+    visit_relations_mut,
+};
 
 /// A context for one statement.
 pub fn context(mut config: SessionConfig, runtime: Arc<RuntimeEnv>) -> SessionContext {
@@ -95,7 +80,7 @@ impl Select {
             return Ok(BTreeSet::new());
         }
         let mut statement = self.spelled_as_in(sources);
-        time::rewrite(&mut statement, sources)?;
+        self.dialect.correct_syntax(&mut statement, sources)?;
         Ok(time::local_times(&statement, sources))
     }
 
@@ -130,36 +115,16 @@ impl Select {
             };
             context.register_table(TableReference::bare(&**name), table)?;
         }
-        let mut statement = self.spelled_as_in(sources);
-        if !self.dialect.is_first() {
-            context
-                .clone()
-                .register_expr_planner(Arc::new(decimals::DecimalLiterals))?;
-            context
-                .clone()
-                .register_expr_planner(Arc::new(JsonOperators))?;
-            time::install(context)?;
-            time::rewrite(&mut statement, sources)?;
+        let mut plan = self
+            .dialect
+            .plan(context, self.spelled_as_in(sources), sources)
+            .await?;
+        if self.dialect == Dialect::Current {
+            plan = self.without_metadata_in_sets(plan)?;
         }
-        let plan = plan_query(context, statement).await?;
         plan.apply_with_subqueries(|node| exact::check_join(node, self.uses.has_wildcard))?;
         grouped_lists::expand(plan)
     }
-}
-
-/// Refuses any statement that does more than read.
-pub async fn plan_query(
-    context: &SessionContext,
-    statement: ast::Statement,
-) -> Result<LogicalPlan> {
-    let statement = datafusion::sql::parser::Statement::Statement(statement.into());
-    let plan = context.state().statement_to_plan(statement).await?;
-    let queries_only = SQLOptions::new()
-        .with_allow_ddl(false)
-        .with_allow_dml(false)
-        .with_allow_statements(false);
-    queries_only.verify_plan(&plan)?;
-    Ok(plan)
 }
 
 /// Gives `TIMESTAMP` the unit of topics' columns. In nanoseconds it would end in 2262.

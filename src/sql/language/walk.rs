@@ -36,7 +36,7 @@ pub fn visit_mut<V: VisitorMut>(
 }
 
 /// Calls the function with each expression. Outer expressions come first.
-pub(crate) fn visit_expressions<B>(
+pub fn visit_expressions<B>(
     syntax: &impl Visit,
     function: impl FnMut(&Expr) -> ControlFlow<B>,
 ) -> ControlFlow<B> {

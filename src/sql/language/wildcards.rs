@@ -2,6 +2,9 @@
 
 use std::ops::ControlFlow;
 
+use datafusion::common::tree_node::{Transformed, TransformedResult};
+use datafusion::common::{NullEquality, Result};
+use datafusion::logical_expr::{self as logical, Distinct, LogicalPlan, LogicalPlanBuilder};
 use datafusion::sql::sqlparser::ast::{self, ExcludeSelectItem, Expr, Ident, SelectItem, Visitor};
 use klamm_sql_read::Metadata;
 
@@ -39,6 +42,55 @@ impl Select {
     /// Whether a column of the result can only have come from a `*`.
     pub fn is_implicit(&self, column: &str) -> bool {
         visit(&*self.statement, &mut Search(column)).is_continue()
+    }
+
+    /// Takes such columns out of `DISTINCT`, `UNION`, `INTERSECT` and `EXCEPT`, where they would make equal rows differ.
+    pub(crate) fn without_metadata_in_sets(&self, plan: LogicalPlan) -> Result<LogicalPlan> {
+        let is_extra = |name: &str| Metadata::named(name).is_some() && self.is_implicit(name);
+        let is_gone = |expr: &logical::Expr, input: &LogicalPlan| {
+            expr.try_as_col()
+                .is_some_and(|column| is_extra(&column.name) && !input.schema().has_column(column))
+        };
+        let remove = |node| {
+            Ok(Transformed::yes(match node {
+                LogicalPlan::Distinct(Distinct::All(input)) => {
+                    let mut columns = input.schema().columns();
+                    // A topic without fields has its records in `_value`.
+                    let has_fields = columns
+                        .iter()
+                        .any(|column| Metadata::named(&column.name).is_none());
+                    columns.retain(|column| {
+                        !is_extra(&column.name)
+                            || (!has_fields
+                                && Metadata::named(&column.name) == Some(Metadata::Value))
+                    });
+                    match columns.len() < input.schema().fields().len() {
+                        true => LogicalPlanBuilder::from(input)
+                            .project(columns.into_iter().map(logical::Expr::from))?
+                            .distinct()?
+                            .build()?,
+                        false => LogicalPlan::Distinct(Distinct::All(input)),
+                    }
+                }
+                LogicalPlan::Projection(mut projection) => {
+                    projection
+                        .expr
+                        .retain(|expr| !is_gone(expr, &projection.input));
+                    LogicalPlan::Projection(projection).recompute_schema()?
+                }
+                LogicalPlan::Join(mut join)
+                    if join.null_equality == NullEquality::NullEqualsNull =>
+                {
+                    join.on.retain(|(left, _)| !is_gone(left, &join.left));
+                    LogicalPlan::Join(join).recompute_schema()?
+                }
+                other => other.recompute_schema()?,
+            }))
+        };
+        match self.uses.has_wildcard {
+            true => plan.transform_up_with_subqueries(remove).data(),
+            false => Ok(plan),
+        }
     }
 }
 

@@ -5,6 +5,8 @@ use datafusion::error::DataFusionError;
 use klamm_command::error::CliError;
 use klamm_serdes::SerdesError;
 
+use super::without_jargon;
+
 /// The message and the exit code for an error, with a hint where DataFusion's own words wouldn't help.
 pub fn explain(error: anyhow::Error) -> CliError {
     let error = match error
@@ -30,7 +32,7 @@ pub fn explain(error: anyhow::Error) -> CliError {
 }
 
 fn describe(error: &DataFusionError) -> String {
-    let message = Vec::from_iter(error.message().lines().map(str::trim)).join(" ");
+    let message = without_jargon(&Vec::from_iter(error.message().lines().map(str::trim)).join(" "));
     match error {
         DataFusionError::ResourcesExhausted(_) => {
             format!(
@@ -46,15 +48,10 @@ fn describe(error: &DataFusionError) -> String {
         }
         DataFusionError::NotImplemented(_) => format!("not supported: {message}"),
         DataFusionError::Plan(_) | DataFusionError::ArrowError(..)
-            if message.contains("Utf8") || message.contains("cast string") =>
+            if message.contains("TEXT") || message.contains("cast string") =>
         {
-            // A function repeats its complaint for each type that it takes.
-            let first = message
-                .split(".,Error during planning")
-                .next()
-                .unwrap_or_default();
             format!(
-                "{first}. If DESCRIBE shows a column as TEXT, cast it, or declare its type as in FROM topic AS t (name DOUBLE). A binary key needs its format, as in FROM records(topic, key => 'long')"
+                "{message}. If DESCRIBE shows a column as TEXT, cast it, or declare its type as in FROM topic AS t (name DOUBLE). A binary key needs its format, as in FROM records(topic, key => 'long')"
             )
         }
         _ => message,

@@ -2,8 +2,10 @@
 
 mod cells;
 mod error;
+mod jargon;
 mod printer;
 
 pub use cells::{json_object, text};
 pub use error::explain;
+pub use jargon::without_jargon;
 pub use printer::{Format, Printer};

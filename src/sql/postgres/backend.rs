@@ -9,10 +9,10 @@ use klamm_sql_session::{Answer, Columns, Query, Rows, Session, known_columns};
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::catalog::CatalogQuery;
-use super::command::{Command, QueryText};
+use super::command::{Command, Modes, QueryText};
 use super::errors::Code;
 use super::parameters::{self, Inference};
-use super::variables::{READ_ONLY, Variables};
+use super::variables::{ISOLATION, READ_ONLY, REPEATABLE_READ, Variables};
 use super::{catalog, dialect};
 
 pub struct Backend {
@@ -48,7 +48,7 @@ impl Backend {
     /// Completes the types that the client has given.
     pub async fn parameter_types(&self, command: &Command, given: &[u32]) -> Result<Vec<PgType>> {
         let mut inference = Inference::new(given)?;
-        if let Command::Query(query) | Command::Insert(_, query) = command {
+        if let Some(query) = command.query() {
             let mut syntax = (*query.syntax).clone();
             inference.add_syntax(&mut syntax);
             match command {
@@ -99,18 +99,23 @@ impl Backend {
                 Query::new(&self.session, &select).await?.columns().await?,
             ));
         }
+        if let Command::Copy(..) | Command::Declare(..) = command {
+            return Ok(None);
+        }
         Ok(self.rows(command, &nulls).await?.map(|it| it.columns))
     }
 
     /// Starts a command that has rows. For any other it does nothing.
     pub async fn rows(&self, command: &Command, parameters: &[Expr]) -> Result<Option<Rows>> {
         let answer = match command {
-            Command::Query(query) => match self.bind(query, parameters)? {
-                Translated::OfTopics(select) => {
-                    self.run(&Statement::Select(select, query.emit)).await?
+            Command::Query(query) | Command::Copy(query, _) | Command::Declare(_, query) => {
+                match self.bind(query, parameters)? {
+                    Translated::OfTopics(select) => {
+                        self.run(&Statement::Select(select, query.emit)).await?
+                    }
+                    Translated::OfCatalog(query) => Answer::Rows(query.run(&self.session).await?),
                 }
-                Translated::OfCatalog(query) => Answer::Rows(query.run(&self.session).await?),
-            },
+            }
             Command::Own(statement) if tag_of_change(statement).is_none() => {
                 self.run(statement).await?
             }
@@ -148,14 +153,16 @@ impl Backend {
                 }
                 Translated::OfCatalog(_) => bail!("INSERT can't read system tables"),
             },
-            Command::Begin(is_read_only) => {
+            Command::Begin(modes) => {
+                self.set_modes(modes, true)?;
                 self.is_in_transaction = true;
-                if let Some(value) = is_read_only {
-                    self.variables
-                        .set(READ_ONLY, Some(&value.to_string()), true)?;
-                }
                 "BEGIN"
             }
+            Command::SetModes { modes, is_local } => {
+                self.set_modes(modes, *is_local).map(|()| "SET")?
+            }
+            Command::Close(None) => "CLOSE CURSOR ALL",
+            Command::Close(_) => "CLOSE CURSOR",
             Command::Commit => {
                 self.is_in_transaction = false;
                 "COMMIT"
@@ -183,14 +190,30 @@ impl Backend {
             Command::Deallocate(None) => "DEALLOCATE ALL",
             Command::Deallocate(_) => "DEALLOCATE",
             Command::Ignored(tag) => tag,
-            Command::Empty | Command::Query(_) | Command::Show(_) => "",
+            Command::Empty
+            | Command::Query(_)
+            | Command::Show(_)
+            | Command::Copy(..)
+            | Command::Declare(..)
+            | Command::Fetch(..) => "",
         };
         if !self.is_in_transaction {
             self.variables.end_transaction();
         }
+        let is_repeatable =
+            self.is_in_transaction && self.variables.get(ISOLATION)?.1 == REPEATABLE_READ;
+        self.session.view = is_repeatable.then(|| self.session.view.take().unwrap_or_default());
         Ok(Outcome {
             tag: tag.into(),
             notices: Vec::new(),
+        })
+    }
+
+    fn set_modes(&mut self, modes: &Modes, is_local: bool) -> Result<()> {
+        let prefix = if is_local { "" } else { "default_" };
+        modes.iter().try_for_each(|(name, value)| {
+            self.variables
+                .set(&format!("{prefix}{name}"), Some(value), is_local)
         })
     }
 

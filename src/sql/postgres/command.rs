@@ -1,15 +1,16 @@
 //! [`Command`]: Klamm's statements, and those with which drivers manage a connection.
 
-use anyhow::{Result, bail, ensure};
+use anyhow::{Result, ensure};
 use datafusion::sql::sqlparser::ast;
 use datafusion::sql::sqlparser::tokenizer::Token;
 use klamm_sql_language::{Emit, Input, Select, Statement, Target, parse_each};
 
 use super::catalog::simplified;
+use super::copy::{self, CopyFormat};
 use super::dialect::SCHEMA;
 use super::errors::Code;
 use super::limits::check_complexity;
-use super::variables::{DEFAULT_READ_ONLY, READ_ONLY};
+use super::variables::{ISOLATION, READ_ONLY};
 
 pub enum Command {
     Empty,
@@ -17,8 +18,19 @@ pub enum Command {
     /// The query is its `VALUES`.
     Insert(Target, QueryText),
     Own(Box<Statement>),
-    /// It may say whether the transaction is read-only.
-    Begin(Option<bool>),
+    Copy(QueryText, CopyFormat),
+    /// Starts a query as a portal with this name.
+    Declare(String, QueryText),
+    /// Takes this many rows from such a portal, or all.
+    Fetch(String, Option<u64>),
+    /// Without a name it means all.
+    Close(Option<String>),
+    Begin(Modes),
+    /// A local change is for the current transaction, and any other for those that follow.
+    SetModes {
+        modes: Modes,
+        is_local: bool,
+    },
     Commit,
     Rollback,
     /// It has no effect but its tag, since transactions hold no changes.
@@ -34,6 +46,22 @@ pub enum Command {
     /// Without a name it means all.
     Deallocate(Option<String>),
     DiscardAll,
+}
+
+/// What a statement says about a transaction: the variables, with their values.
+pub type Modes = Vec<(&'static str, String)>;
+
+impl Command {
+    /// The part of it that may have parameters.
+    pub fn query(&self) -> Option<&QueryText> {
+        match self {
+            Command::Query(query)
+            | Command::Insert(_, query)
+            | Command::Copy(query, _)
+            | Command::Declare(_, query) => Some(query),
+            _ => None,
+        }
+    }
 }
 
 /// A query before it has the values of its parameters.
@@ -103,15 +131,77 @@ fn command(input: &mut Input<'_>) -> Result<Command> {
         Command::Deallocate((!input.skip("ALL")).then(|| input.name()).transpose()?)
     } else if input.skip("DISCARD ALL") {
         Command::DiscardAll
-    } else if input.skip("CLOSE ALL") {
-        Command::Ignored("CLOSE CURSOR ALL")
+    } else if input.skip("CLOSE") {
+        Command::Close(
+            (!input.skip("ALL"))
+                .then(|| cursor_name(input))
+                .transpose()?,
+        )
     } else if input.skip("UNLISTEN *") {
         Command::Ignored("UNLISTEN")
-    } else if input.skip("DECLARE") || input.skip("COPY") {
-        bail!(Code::NotSupported.with("COPY and DECLARE aren't supported. Use psql --csv, a fetch size in JDBC, or stream() in psycopg"))
+    } else if input.skip("DECLARE") {
+        declare(input)?
+    } else if input.skip("FETCH") {
+        fetch(input)?
+    } else if input.skip("COPY") {
+        let (syntax, format) = copy::parse(input.parser.parse_copy()?)?;
+        Command::Copy(
+            QueryText {
+                text: syntax.to_string(),
+                syntax: syntax.into(),
+                emit: Emit::Once,
+            },
+            format,
+        )
     } else {
         let (text, emit) = input.query();
         Command::Query(QueryText::new(simplified(text), emit)?)
+    })
+}
+
+fn declare(input: &mut Input<'_>) -> Result<Command> {
+    let name = cursor_name(input)?;
+    _ = (input.skip("INSENSITIVE"), input.skip("NO SCROLL"));
+    ensure!(
+        input.skip("CURSOR FOR") || input.skip("CURSOR WITHOUT HOLD FOR"),
+        Code::NotSupported.with(
+            "a cursor only moves forward, and ends with its transaction: write \
+             DECLARE name CURSOR FOR query"
+        )
+    );
+    let (text, emit) = input.query();
+    Ok(Command::Declare(name, QueryText::new(text, emit)?))
+}
+
+fn fetch(input: &mut Input<'_>) -> Result<Command> {
+    let only_forward = || {
+        Code::NotSupported
+            .with("a cursor only moves forward: FETCH takes NEXT, ALL or a positive number")
+    };
+    ensure!(
+        ![
+            "PRIOR", "FIRST", "LAST", "ABSOLUTE", "RELATIVE", "BACKWARD", "-"
+        ]
+        .iter()
+        .any(|word| input.skip(word)),
+        only_forward()
+    );
+    _ = input.skip("NEXT") || input.skip("FORWARD");
+    let count = match input.parser.peek_token().token {
+        Token::Number(..) => Some(input.parser.parse_literal_uint()?),
+        _ => (!input.skip("ALL")).then_some(1),
+    };
+    ensure!(count != Some(0), only_forward());
+    _ = input.skip("FROM") || input.skip("IN");
+    Ok(Command::Fetch(cursor_name(input)?, count))
+}
+
+fn cursor_name(input: &mut Input<'_>) -> Result<String> {
+    let name = input.parser.parse_identifier()?;
+    Ok(if name.quote_style.is_some() {
+        name.value
+    } else {
+        name.value.to_lowercase()
     })
 }
 
@@ -131,7 +221,7 @@ fn transaction_command(input: &mut Input<'_>) -> Result<Option<Command>> {
     };
     _ = input.skip("TRANSACTION") || input.skip("WORK");
     Ok(Some(match verb {
-        "BEGIN" | "START" => Command::Begin(is_read_only(input)?),
+        "BEGIN" | "START" => Command::Begin(modes(input)?),
         "COMMIT" | "END" => Command::Commit,
         "ROLLBACK" | "ABORT" if !input.skip("TO") => Command::Rollback,
         _ => {
@@ -142,34 +232,32 @@ fn transaction_command(input: &mut Input<'_>) -> Result<Option<Command>> {
     }))
 }
 
-/// Reads the modes of a transaction.
-fn is_read_only(input: &mut Input<'_>) -> Result<Option<bool>> {
-    use ast::TransactionIsolationLevel::{ReadCommitted, ReadUncommitted};
-    let mut is_read_only = None;
-    for mode in input.parser.parse_transaction_modes()? {
-        match mode {
-            ast::TransactionMode::AccessMode(it) => {
-                is_read_only = Some(it == ast::TransactionAccessMode::ReadOnly)
-            }
-            ast::TransactionMode::IsolationLevel(ReadCommitted | ReadUncommitted) => {}
-            _ => bail!(Code::NotSupported.with("the isolation level is always READ COMMITTED")),
-        }
-    }
-    Ok(is_read_only)
+fn modes(input: &mut Input<'_>) -> Result<Modes> {
+    let setting = |mode| match mode {
+        ast::TransactionMode::AccessMode(access) => (
+            READ_ONLY,
+            (access == ast::TransactionAccessMode::ReadOnly).to_string(),
+        ),
+        ast::TransactionMode::IsolationLevel(level) => (ISOLATION, level.to_string()),
+    };
+    Ok(input
+        .parser
+        .parse_transaction_modes()?
+        .into_iter()
+        .map(setting)
+        .collect())
 }
 
 fn set(input: &mut Input<'_>) -> Result<Command> {
-    for (words, name) in [
-        ("TRANSACTION", READ_ONLY),
-        ("SESSION CHARACTERISTICS AS TRANSACTION", DEFAULT_READ_ONLY),
+    for (words, is_local) in [
+        ("TRANSACTION", true),
+        ("SESSION CHARACTERISTICS AS TRANSACTION", false),
     ] {
         if input.skip(words) {
-            let set = |it: bool| Command::Set {
-                name: name.into(),
-                value: Some(it.to_string()),
-                is_local: name == READ_ONLY,
-            };
-            return Ok(is_read_only(input)?.map_or(Command::Ignored("SET"), set));
+            return Ok(Command::SetModes {
+                modes: modes(input)?,
+                is_local,
+            });
         }
     }
     let is_local = !input.skip("SESSION") && input.skip("LOCAL");
@@ -193,7 +281,7 @@ fn variable(input: &mut Input<'_>) -> Result<String> {
     let phrases = [
         ("TIME ZONE", "TimeZone"),
         ("NAMES", "client_encoding"),
-        ("TRANSACTION ISOLATION LEVEL", "transaction_isolation"),
+        ("TRANSACTION ISOLATION LEVEL", ISOLATION),
     ];
     match phrases.into_iter().find(|(words, _)| input.skip(words)) {
         Some((_, name)) => Ok(name.into()),

@@ -3,11 +3,11 @@
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
 
-use anyhow::{Result, bail, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use datafusion::sql::sqlparser::ast::Expr;
 use klamm_sql_postgres_values::PgType;
 use pgwire::messages::PgWireFrontendMessage as Request;
-use pgwire::messages::data::{NoData, ParameterDescription};
+use pgwire::messages::data::{NoData, ParameterDescription, RowDescription};
 use pgwire::messages::extendedquery::{
     Bind, BindComplete, CloseComplete, Parse, ParseComplete, PortalSuspended,
     TARGET_TYPE_BYTE_STATEMENT,
@@ -165,8 +165,8 @@ impl Connection {
                 formats: Formats::default(),
                 cursor: None,
             };
-            if let Some(cursor) = self.open(&mut portal).await? {
-                self.writer.add(cursor.description())?;
+            if let Some(description) = self.describe(&mut portal).await? {
+                self.writer.add(description)?;
             }
             self.execute(&mut portal, None).await?;
         }
@@ -210,14 +210,7 @@ impl Connection {
 
     fn bind(&mut self, request: Bind) -> Result<()> {
         self.portals.remove(&request.portal_name);
-        self.portals
-            .retain(|_, it| !it.cursor.as_ref().is_some_and(Cursor::is_finished));
-        ensure!(
-            self.portals.len() < PORTALS_MAX,
-            Code::LimitExceeded.with(format!(
-                "a connection may have {PORTALS_MAX} unfinished results"
-            ))
-        );
+        self.make_room_for_portal()?;
         let statement = self.statement(&request.statement_name)?;
         let values = parameters::decode(
             &statement.parameters,
@@ -236,8 +229,30 @@ impl Connection {
         self.writer.add(BindComplete::new())
     }
 
+    fn make_room_for_portal(&mut self) -> Result<()> {
+        // A declared cursor stays until it is closed, since a client asks for rows until it gets none.
+        let is_declared =
+            |portal: &Portal| matches!(portal.statement.command, Command::Declare(..));
+        self.portals.retain(|_, portal| {
+            is_declared(portal) || !portal.cursor.as_ref().is_some_and(Cursor::is_finished)
+        });
+        ensure!(
+            self.portals.len() < PORTALS_MAX,
+            Code::LimitExceeded.with(format!(
+                "a connection may have {PORTALS_MAX} unfinished results"
+            ))
+        );
+        Ok(())
+    }
+
     async fn describe_statement(&mut self, name: &Name) -> Result<()> {
         let statement = self.statement(name)?;
+        if let Command::Fetch(cursor, _) = &statement.command {
+            let description =
+                declared(&mut self.portals, cursor, Formats::default())?.description();
+            self.writer.add(ParameterDescription::new(Vec::new()))?;
+            return self.writer.add(description);
+        }
         let columns = self
             .interrupts
             .guard(
@@ -261,12 +276,23 @@ impl Connection {
 
     async fn describe_portal(&mut self, name: Name) -> Result<()> {
         let mut portal = self.take_portal(&name)?;
-        match self.open(&mut portal).await? {
-            Some(cursor) => self.writer.add(cursor.description())?,
+        match self.describe(&mut portal).await? {
+            Some(description) => self.writer.add(description)?,
             None => self.writer.add(NoData::new())?,
         }
         self.portals.insert(name, portal);
         Ok(())
+    }
+
+    /// `None` if running the portal sends no rows.
+    async fn describe(&mut self, portal: &mut Portal) -> Result<Option<RowDescription>> {
+        Ok(match &portal.statement.command {
+            Command::Copy(..) | Command::Declare(..) if portal.cursor.is_none() => None,
+            Command::Fetch(name, _) => {
+                Some(declared(&mut self.portals, name, portal.formats.clone())?.description())
+            }
+            _ => self.open(portal).await?.map(|cursor| cursor.description()),
+        })
     }
 
     /// Starts it if it has rows. Such a statement changes nothing, so it may begin before the client asks for them.
@@ -294,6 +320,62 @@ impl Connection {
     }
 
     async fn execute(&mut self, portal: &mut Portal, limit: Option<u64>) -> Result<()> {
+        let statement = portal.statement.clone();
+        let tag = match &statement.command {
+            Command::Copy(_, format) => {
+                self.open(portal).await?;
+                let mut cursor = portal.cursor.take().context("a query has rows")?;
+                format!(
+                    "COPY {}",
+                    self.interrupts
+                        .guard(cursor.copy(format, &mut self.writer))
+                        .await?
+                )
+            }
+            Command::Declare(name, _) if portal.cursor.is_none() => self
+                .declare(name, portal)
+                .await
+                .map(|()| "DECLARE CURSOR".into())?,
+            Command::Fetch(name, count) => {
+                let cursor = declared(&mut self.portals, name, portal.formats.clone())?;
+                let sent = self
+                    .interrupts
+                    .guard(cursor.send(*count, &mut self.writer))
+                    .await;
+                // After an error, the next rows would hide that some are missing.
+                format!(
+                    "FETCH {}",
+                    sent.inspect_err(|_| _ = self.portals.remove(&Some(name.clone())))?
+                )
+            }
+            _ => return self.run_portal(portal, limit).await,
+        };
+        self.writer.add(CommandComplete::new(tag))
+    }
+
+    async fn declare(&mut self, name: &str, declaration: &Portal) -> Result<()> {
+        let name = Some(name.to_owned());
+        ensure!(
+            self.backend.is_in_transaction,
+            Code::NoTransaction.with("a cursor needs a transaction: use BEGIN")
+        );
+        ensure!(
+            !self.portals.contains_key(&name),
+            Code::DuplicateCursor.with("a cursor with this name is open already")
+        );
+        self.make_room_for_portal()?;
+        let mut portal = Portal {
+            statement: declaration.statement.clone(),
+            values: declaration.values.clone(),
+            formats: Formats::default(),
+            cursor: None,
+        };
+        self.open(&mut portal).await?;
+        self.portals.insert(name, portal);
+        Ok(())
+    }
+
+    async fn run_portal(&mut self, portal: &mut Portal, limit: Option<u64>) -> Result<()> {
         if let Some(cursor) = self.open(portal).await? {
             let count = self
                 .interrupts
@@ -312,7 +394,8 @@ impl Connection {
                 self.statements.retain(|name, _| name.is_none())
             }
             Command::Deallocate(name) => drop(self.statements.remove(name)),
-            Command::Commit | Command::Rollback => self.portals.clear(),
+            Command::Close(name @ Some(_)) => drop(self.portals.remove(name)),
+            Command::Commit | Command::Rollback | Command::Close(None) => self.portals.clear(),
             _ => {}
         }
         // A change isn't interrupted, which would leave it half done.
@@ -341,4 +424,19 @@ impl Connection {
             .remove(name)
             .ok_or_else(|| Code::UnknownPortal.with("there is no such portal"))?)
     }
+}
+
+/// The cursor that `FETCH` names, set to the formats that it asks for.
+fn declared<'a>(
+    portals: &'a mut HashMap<Name, Portal>,
+    name: &str,
+    formats: Formats,
+) -> Result<&'a mut Cursor> {
+    let cursor = portals
+        .get_mut(&Some(name.into()))
+        .and_then(|portal| portal.cursor.as_mut());
+    let cursor =
+        cursor.ok_or_else(|| Code::UnknownPortal.with(format!("there is no cursor {name}")))?;
+    cursor.set_formats(formats)?;
+    Ok(cursor)
 }

@@ -1,23 +1,22 @@
-//! Translates what PostgreSQL's clients write in any query, and names columns as they expect.
+//! Fills in what depends on the connection, and names columns as PostgreSQL's clients expect. The rules for expressions are in
+//! `klamm-sql-language`.
 
 use std::collections::HashSet;
 use std::ops::ControlFlow;
 
-use anyhow::{Result, bail};
+use anyhow::Result;
 use datafusion::sql::sqlparser::ast::{
-    self, BinaryOperator, ExactNumberInfo, Expr, Ident, ObjectName, OrderByKind, SelectItem,
-    SetExpr, Value, VisitMut,
+    self, Expr, ObjectName, OrderByKind, SelectItem, SetExpr, Value, VisitMut,
 };
-use klamm_sql_language::{arguments_of, fill, text_of, visit_expressions_mut, visit_relations_mut};
-use klamm_sql_postgres_values::Scalar;
+use klamm_sql_language::{
+    arguments_of, fill, number_name, text_of, visible_name, visit_expressions_mut,
+    visit_relations_mut,
+};
 
-use super::parameters::{array, literal, split_array};
 use super::variables::{SERVER_VERSION, Variables};
 
 /// The schema that all topics are in.
 pub const SCHEMA: &str = "public";
-/// DataFusion needs distinct names, so they get a number after this. The protocol can't carry it in a name.
-const SUFFIX_MARK: char = '\0';
 
 pub fn translate(syntax: &mut ast::Statement, variables: &Variables) -> Result<()> {
     _ = visit_relations_mut(syntax, |name| {
@@ -36,52 +35,6 @@ pub fn translate(syntax: &mut ast::Statement, variables: &Variables) -> Result<(
             Expr::CompoundIdentifier(path) if path.len() == 3 && path[0].value == SCHEMA => {
                 Some(Expr::CompoundIdentifier(path[1..].into()))
             }
-            Expr::BinaryOp {
-                op: BinaryOperator::BitwiseXor,
-                ..
-            } => bail!("instead of ^, use power(a, b)"),
-            Expr::Cast {
-                expr,
-                data_type: ast::DataType::Bytea,
-                ..
-            } if !matches!(&**expr, Expr::Value(it) if matches!(it.value, Value::HexStringLiteral(_))) => {
-                text_of(expr)
-                    .map(|it| literal(Scalar::Bytea, &it))
-                    .transpose()?
-            }
-            // Without a scale, DataFusion would keep ten digits.
-            Expr::Cast {
-                expr,
-                data_type: ast::DataType::Numeric(ExactNumberInfo::None),
-                ..
-            } => match &**expr {
-                Expr::Cast {
-                    data_type: ast::DataType::Decimal(_),
-                    ..
-                } => Some((**expr).clone()),
-                other => text_of(other)
-                    .map(|it| literal(Scalar::Numeric, &it))
-                    .transpose()?,
-            },
-            // Some functions need a plain literal.
-            Expr::Cast {
-                expr,
-                data_type: ast::DataType::Varchar(None) | ast::DataType::Text,
-                ..
-            } => text_of(expr)
-                .filter(|_| expr.to_string().starts_with('\''))
-                .map(|it| string(&it)),
-            Expr::AnyOp {
-                left,
-                compare_op: BinaryOperator::Eq,
-                right,
-                ..
-            } => in_list(left, right, false)?,
-            Expr::AllOp {
-                left,
-                compare_op: BinaryOperator::NotEq,
-                right,
-            } => in_list(left, right, true)?,
             _ => None,
         })
     })
@@ -119,7 +72,12 @@ pub fn remove_schema(name: &mut ObjectName, schema: &str) {
 
 /// The value of a function that describes the connection.
 fn constant(call: &ast::Function, variables: &Variables) -> Result<Option<Expr>> {
-    let argument = arguments_of(call).first().and_then(|it| text_of(it));
+    let argument = arguments_of(call)
+        .first()
+        .and_then(|argument| match argument {
+            Expr::Cast { expr, .. } => text_of(expr),
+            plain => text_of(plain),
+        });
     Ok(Some(
         match (&*call.name.to_string().to_lowercase(), argument) {
             ("version", _) => string(&format!("PostgreSQL {SERVER_VERSION}")),
@@ -127,30 +85,22 @@ fn constant(call: &ast::Function, variables: &Variables) -> Result<Option<Expr>>
             ("current_user" | "session_user", _) => string(&variables.user),
             ("current_schema", _) => string(SCHEMA),
             ("current_schemas", _) => fill("ARRAY[$0]", &[&string(SCHEMA)]),
-            ("current_setting", Some(name)) => string(variables.get(&name)?.1),
+            ("current_setting", Some(name)) => {
+                match (variables.get(&name), arguments_of(call).get(1)) {
+                    (Err(_), Some(may_be_missing))
+                        if may_be_missing.to_string().contains("true") =>
+                    {
+                        fill("NULL::text", &[])
+                    }
+                    (setting, _) => string(setting?.1),
+                }
+            }
+            ("pg_backend_pid", _) => fill(&format!("{}::int", variables.process_id), &[]),
             ("pg_is_in_recovery", _) => fill("false", &[]),
             ("pg_advisory_unlock_all", _) => string(""),
             _ => return Ok(None),
         },
     ))
-}
-
-/// `IN` can use an index.
-fn in_list(value: &Expr, list: &Expr, negated: bool) -> Result<Option<Expr>> {
-    Ok(match (list, text_of(list)) {
-        (Expr::Array(it), _) if it.elem.is_empty() => Some(Expr::value(Value::Boolean(negated))),
-        (Expr::Array(it), _) => Some(Expr::InList {
-            expr: value.clone().into(),
-            list: it.elem.clone(),
-            negated,
-        }),
-        (_, Some(text)) => in_list(
-            value,
-            &array(Scalar::Text.into(), split_array(&text)?)?,
-            negated,
-        )?,
-        _ => None,
-    })
 }
 
 /// Names a column `count` instead of `count(*)`, and lets several have the same name.
@@ -219,7 +169,7 @@ fn name_columns_in(query: &mut SetExpr) {
                 };
                 *item = SelectItem::ExprWithAlias {
                     expr,
-                    alias: Ident::with_quote('"', format!("{name}{SUFFIX_MARK}{index}")),
+                    alias: number_name(&name, index),
                 };
             }
         }
@@ -236,8 +186,4 @@ pub fn name_of(expr: &Expr) -> String {
         _ => None,
     };
     name.unwrap_or_else(|| "?column?".into())
-}
-
-pub fn visible_name(column: &str) -> &str {
-    column.split(SUFFIX_MARK).next().unwrap_or_default()
 }

@@ -10,7 +10,7 @@ use klamm_client::ClientError;
 use klamm_command::output::escape;
 use klamm_model::ErrorCode;
 use klamm_sql_output::explain;
-use klamm_sql_tables::{Denied, UnknownTopic};
+use klamm_sql_tables::{Changed, Denied, UnknownTopic};
 
 /// libpq takes a much longer message for another protocol.
 const MESSAGE_CHARS_MAX: usize = 5000;
@@ -24,17 +24,20 @@ pub enum Code {
     InvalidData,
     DivisionByZero,
     InTransaction,
+    NoTransaction,
     ReadOnly,
     UnknownStatement,
     LoginRefused,
     WrongPassword,
     UnknownPortal,
+    Changed,
     InvalidStatement,
     NotAuthorized,
     Syntax,
     UnknownColumn,
     UnknownObject,
     UnknownTable,
+    DuplicateCursor,
     OutOfMemory,
     TooManyConnections,
     LimitExceeded,
@@ -65,17 +68,20 @@ impl Code {
             Code::InvalidData => "22000",
             Code::DivisionByZero => "22012",
             Code::InTransaction => "25001",
+            Code::NoTransaction => "25P01",
             Code::ReadOnly => "25006",
             Code::UnknownStatement => "26000",
             Code::LoginRefused => "28000",
             Code::WrongPassword => "28P01",
             Code::UnknownPortal => "34000",
+            Code::Changed => "40001",
             Code::InvalidStatement => "42000",
             Code::NotAuthorized => "42501",
             Code::Syntax => "42601",
             Code::UnknownColumn => "42703",
             Code::UnknownObject => "42704",
             Code::UnknownTable => "42P01",
+            Code::DuplicateCursor => "42P03",
             Code::OutOfMemory => "53200",
             Code::TooManyConnections => "53300",
             Code::LimitExceeded => "54000",
@@ -104,6 +110,9 @@ impl Code {
         }
         if cause.is::<ParserError>() || cause.is::<TokenizerError>() {
             return Some(Code::Syntax);
+        }
+        if cause.is::<Changed>() {
+            return Some(Code::Changed);
         }
         if cause.is::<Denied>() {
             return Some(Code::NotAuthorized);

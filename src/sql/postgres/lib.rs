@@ -11,6 +11,7 @@ mod backend;
 mod catalog;
 mod command;
 mod connection;
+mod copy;
 mod dialect;
 mod errors;
 mod interrupts;

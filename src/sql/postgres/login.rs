@@ -55,9 +55,10 @@ impl Server {
             false => self.log_in(startup, &mut reader, &mut writer).await,
         };
         match outcome {
-            Ok(Some(backend)) => {
+            Ok(Some(mut backend)) => {
                 reader.context.authentication_in_progress = false;
                 let (key, cancellations) = self.cancel_keys.register();
+                backend.variables.process_id = key.pid;
                 writer.add(Authentication::Ok)?;
                 writer.add(key)?;
                 Ok(Some(Connection::new(

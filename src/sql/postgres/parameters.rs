@@ -10,7 +10,9 @@ use datafusion::logical_expr::{self as logical, LogicalPlan};
 use datafusion::sql::sqlparser::ast::{self, Expr, Value};
 use klamm_sql_data::{DECIMAL_DIGITS_MAX, Field, TimeKind};
 use klamm_sql_language::{cells_of, fill, visit_expressions_mut};
-use klamm_sql_postgres_values::{PgType, Scalar, read_array, read_as_text};
+use klamm_sql_postgres_values::{
+    PgType, Scalar, read_array, read_as_text, read_bytes, split_array,
+};
 
 use super::dialect::{rewrite_expressions, string};
 use super::errors::Code;
@@ -200,7 +202,7 @@ fn decode_one(kind: PgType, data: &[u8], is_binary: bool) -> Result<Expr> {
     }
 }
 
-pub fn array(kind: PgType, items: Vec<Option<String>>) -> Result<Expr> {
+fn array(kind: PgType, items: Vec<Option<String>>) -> Result<Expr> {
     let item = |text: &Option<String>| {
         text.as_ref()
             .map_or_else(|| Ok(null(kind.item())), |it| literal(kind.scalar, it))
@@ -221,7 +223,7 @@ pub fn null(kind: PgType) -> Expr {
 }
 
 /// Even an integer gets a cast, or it would stand for a column in `ORDER BY`.
-pub fn literal(kind: Scalar, text: &str) -> Result<Expr> {
+fn literal(kind: Scalar, text: &str) -> Result<Expr> {
     // The JDBC driver adds its offset to dates and times of day, and PostgreSQL ignores it.
     let without_offset = |from| {
         text.char_indices()
@@ -234,14 +236,9 @@ pub fn literal(kind: Scalar, text: &str) -> Result<Expr> {
             bail!("years before 1 aren't supported")
         }
         Scalar::Bytea => {
-            ensure!(
-                text.starts_with("\\x") || !text.contains('\\'),
-                "bytes with escapes must be hexadecimal, as in \\x00ff"
-            );
-            let bytes = text
-                .strip_prefix("\\x")
-                .map_or(Ok(text.into()), hex::decode)?;
-            return Ok(Expr::value(Value::HexStringLiteral(hex::encode(bytes))));
+            return Ok(Expr::value(Value::HexStringLiteral(hex::encode(
+                read_bytes(text)?,
+            ))));
         }
         Scalar::Numeric => return decimal(text.trim()),
         Scalar::Interval => return Ok(fill("INTERVAL $0", &[&string(&spell_out_clock(text))])),
@@ -314,42 +311,4 @@ fn spell_out_clock(interval: &str) -> String {
             .collect()
     });
     String::from_iter(spelled).trim().into()
-}
-
-/// The items of an array such as `{a,"b c",NULL}`.
-pub fn split_array(text: &str) -> Result<Vec<Option<String>>> {
-    let inner = text
-        .trim()
-        .strip_prefix('{')
-        .and_then(|it| it.strip_suffix('}'))
-        .context("an array must be in braces")?;
-    if inner.trim().is_empty() {
-        return Ok(Vec::new());
-    }
-    let (mut items, mut item, mut is_in_quotes, mut had_quotes) =
-        (Vec::new(), String::new(), false, false);
-    let mut letters = inner.chars().chain([',']);
-    while let Some(letter) = letters.next() {
-        match letter {
-            '\\' => item.extend(letters.next()),
-            '"' => (is_in_quotes, had_quotes) = (!is_in_quotes, true),
-            _ if is_in_quotes => item.push(letter),
-            '{' => bail!("an array may have only one dimension"),
-            ',' => {
-                let text = if had_quotes {
-                    &item
-                } else {
-                    item.trim_ascii_end()
-                };
-                items.push(
-                    (had_quotes || !text.eq_ignore_ascii_case("null")).then(|| text.to_owned()),
-                );
-                (item, had_quotes) = (String::new(), false);
-            }
-            _ if letter.is_ascii_whitespace() && (had_quotes || item.is_empty()) => {}
-            _ => item.push(letter),
-        }
-    }
-    ensure!(item.is_empty(), "its last item is cut short");
-    Ok(items)
 }

@@ -1,14 +1,16 @@
 //! [`Cursor`]: sends a result's rows as they are computed.
 
 use anyhow::{Result, ensure};
-use bytes::BytesMut;
+use bytes::{BufMut, BytesMut};
 use datafusion::arrow::array::ArrayRef;
 use futures_util::TryStreamExt;
+use klamm_sql_language::visible_name;
 use klamm_sql_postgres_values::{PgType, modifier, prepare_cells, write_cell};
 use klamm_sql_session::{Columns, Rows};
-use pgwire::messages::data::{DataRow, FieldDescription, RowDescription};
+use pgwire::messages::copy::{CopyDone, CopyOutResponse, MESSAGE_TYPE_BYTE_COPY_DATA};
+use pgwire::messages::data::{FieldDescription, MESSAGE_TYPE_BYTE_DATA_ROW, RowDescription};
 
-use super::dialect::visible_name;
+use super::copy::{BINARY_TRAILER, CopyFormat};
 use super::errors::Code;
 use super::wire::Writer;
 
@@ -116,20 +118,68 @@ impl Cursor {
         self.rows.is_none()
     }
 
+    /// For the rows that are still to come.
+    pub fn set_formats(&mut self, formats: Formats) -> Result<()> {
+        formats.check(self.heading.columns.len())?;
+        self.formats = formats;
+        Ok(())
+    }
+
     /// Returns how many rows it has sent.
     pub async fn send(&mut self, limit: Option<u64>, writer: &mut Writer) -> Result<u64> {
         let mut count = 0;
-        while Some(count) != limit && !self.is_finished() {
-            match self.unsent.next() {
-                Some(row) => {
-                    writer.add(self.encode(row)?)?;
-                    writer.flush_if_full().await?;
-                    count += 1;
-                }
-                None => self.fetch(writer).await?,
-            }
+        while Some(count) != limit
+            && let Some(row) = self.next_row(writer).await?
+        {
+            writer.add_with(MESSAGE_TYPE_BYTE_DATA_ROW, |out| self.write_row(row, out))?;
+            count += 1;
         }
         Ok(count)
+    }
+
+    /// Sends all rows for `COPY`, and returns their number.
+    pub async fn copy(&mut self, format: &CopyFormat, writer: &mut Writer) -> Result<u64> {
+        let (width, code) = (self.heading.columns.len(), format.is_binary());
+        writer.add(CopyOutResponse::new(
+            code.into(),
+            width as i16,
+            vec![code.into(); width],
+        ))?;
+        let (mut header, mut count) = (
+            format.header(self.heading.columns.iter().map(|(name, _)| &**name)),
+            0,
+        );
+        // Drivers expect a message for each line, and the binary header in the same message as the first row.
+        if !format.is_binary() && !header.is_empty() {
+            writer.add_with(MESSAGE_TYPE_BYTE_COPY_DATA, |out| {
+                out.put(&mut header);
+                Ok(())
+            })?;
+        }
+        while let Some(row) = self.next_row(writer).await? {
+            writer.add_with(MESSAGE_TYPE_BYTE_COPY_DATA, |out| {
+                out.put(&mut header);
+                format.write_row(self.cells(), row, out)
+            })?;
+            count += 1;
+        }
+        if format.is_binary() {
+            writer.add_with(MESSAGE_TYPE_BYTE_COPY_DATA, |out| {
+                out.put(header);
+                out.put(BINARY_TRAILER);
+                Ok(())
+            })?;
+        }
+        writer.add(CopyDone::new()).map(|()| count)
+    }
+
+    /// Its index in the current batch.
+    async fn next_row(&mut self, writer: &mut Writer) -> Result<Option<usize>> {
+        writer.flush_if_full().await?;
+        while self.unsent.is_empty() && !self.is_finished() {
+            self.fetch(writer).await?;
+        }
+        Ok(self.unsent.next())
     }
 
     async fn fetch(&mut self, writer: &mut Writer) -> Result<()> {
@@ -154,13 +204,17 @@ impl Cursor {
         warning.map_or(Ok(()), |it| writer.add_notice(&it))
     }
 
-    fn encode(&self, row: usize) -> Result<DataRow> {
-        let mut data = BytesMut::with_capacity(16 * self.columns.len());
-        for (index, (values, (_, kind))) in
-            self.columns.iter().zip(&self.heading.columns).enumerate()
-        {
-            write_cell(values, row, *kind, self.formats.is_binary(index), &mut data)?;
-        }
-        Ok(DataRow::new(data, self.columns.len() as i16))
+    fn cells(&self) -> impl ExactSizeIterator<Item = (&ArrayRef, PgType)> {
+        self.columns
+            .iter()
+            .zip(self.heading.columns.iter().map(|(_, kind)| *kind))
+    }
+
+    fn write_row(&self, row: usize, out: &mut BytesMut) -> Result<()> {
+        out.put_i16(self.columns.len() as i16);
+        let mut cells = self.cells().enumerate();
+        cells.try_for_each(|(index, (values, kind))| {
+            write_cell(values, row, kind, self.formats.is_binary(index), out)
+        })
     }
 }

@@ -11,7 +11,8 @@ use super::errors::Code;
 /// Clients choose their catalog queries by it.
 pub const SERVER_VERSION: &str = concat!("14.0 (Klamm ", env!("CARGO_PKG_VERSION"), ")");
 pub const READ_ONLY: &str = "transaction_read_only";
-pub const DEFAULT_READ_ONLY: &str = "default_transaction_read_only";
+pub const ISOLATION: &str = "transaction_isolation";
+pub const REPEATABLE_READ: &str = "repeatable read";
 const TIMEOUT: &str = "statement_timeout";
 
 enum Rule {
@@ -19,6 +20,7 @@ enum Rule {
     Fixed(&'static [&'static str]),
     Boolean,
     Duration,
+    Isolation,
     /// It has no effect here.
     Anything,
 }
@@ -54,10 +56,10 @@ static ALL: [(&str, &str, Rule); 24] = [
     (
         "default_transaction_isolation",
         "read committed",
-        Rule::Fixed(&[]),
+        Rule::Isolation,
     ),
     ("default_table_access_method", "heap", Rule::Fixed(&[])),
-    (DEFAULT_READ_ONLY, "off", Rule::Boolean),
+    ("default_transaction_read_only", "off", Rule::Boolean),
     ("extra_float_digits", "1", Rule::Anything),
     ("lock_timeout", "0", Rule::Anything),
     ("max_identifier_length", "249", Rule::Fixed(&[])),
@@ -65,11 +67,17 @@ static ALL: [(&str, &str, Rule); 24] = [
     (
         "search_path",
         "public",
-        Rule::Fixed(&["userpublic", "publicuser"]),
+        Rule::Fixed(&[
+            "userpublic",
+            "publicuser",
+            "pgcatalog",
+            "pgcatalogpublic",
+            "publicpgcatalog",
+        ]),
     ),
     ("server_version_num", "140000", Rule::Fixed(&[])),
     (TIMEOUT, "0", Rule::Duration),
-    ("transaction_isolation", "read committed", Rule::Fixed(&[])),
+    (ISOLATION, "read committed", Rule::Isolation),
     (READ_ONLY, "off", Rule::Boolean),
 ];
 
@@ -80,6 +88,8 @@ pub struct Variables {
     pub user: String,
     /// Any name stands for the cluster.
     pub database: String,
+    /// The number by which the client can cancel its queries.
+    pub process_id: i32,
     /// From the client's first message.
     initial: Values,
     current: Values,
@@ -125,7 +135,9 @@ impl Variables {
     pub fn get(&self, name: &str) -> Result<(&'static str, &str)> {
         let (name, default, _) = find(name)?;
         Ok(match self.local.get(name).or(self.current.get(name)) {
-            None if *name == READ_ONLY => (name, self.get(DEFAULT_READ_ONLY)?.1),
+            None if [READ_ONLY, ISOLATION].contains(name) => {
+                (name, self.get(&format!("default_{name}"))?.1)
+            }
             value => (name, value.map_or(default, |it| it)),
         })
     }
@@ -153,6 +165,12 @@ impl Variables {
             (Rule::Boolean, "on" | "true" | "yes" | "1") => "on",
             (Rule::Boolean, "off" | "false" | "no" | "0") => "off",
             (Rule::Boolean, _) => bail!("{name} must be on or off"),
+            (Rule::Isolation, "readcommitted" | "readuncommitted") => default,
+            (Rule::Isolation, "repeatableread") => REPEATABLE_READ,
+            (Rule::Isolation, _) => bail!(
+                Code::NotSupported
+                    .with("the isolation levels are READ COMMITTED and REPEATABLE READ")
+            ),
             (Rule::Duration, _) => duration(value).map(|_| value)?,
             (Rule::Anything, _) => value,
         };

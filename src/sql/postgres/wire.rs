@@ -96,6 +96,21 @@ impl Writer {
             .inspect_err(|_| self.buffer.truncate(start))?)
     }
 
+    /// Adds a message of this type, whose body the function appends to the buffer.
+    pub fn add_with(
+        &mut self,
+        tag: u8,
+        write: impl FnOnce(&mut BytesMut) -> Result<()>,
+    ) -> Result<()> {
+        let start = self.buffer.len();
+        self.buffer.extend_from_slice(&[tag, 0, 0, 0, 0]);
+        let length = write(&mut self.buffer)
+            .and_then(|()| Ok(i32::try_from(self.buffer.len() - start - 1)?));
+        let length = length.inspect_err(|_| self.buffer.truncate(start))?;
+        self.buffer[start + 1..start + 5].copy_from_slice(&length.to_be_bytes());
+        Ok(())
+    }
+
     pub fn add_notice(&mut self, text: &str) -> Result<()> {
         self.add(NoticeResponse::new(errors::fields(
             "NOTICE",

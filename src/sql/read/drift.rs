@@ -122,12 +122,10 @@ fn widen_fields(known: &mut Struct, found: &[Field], new_fields: NewFields, is_r
             Some(at) if known.fields[at].is_inferred && field.has_large_integers => {
                 known.fields[at].has_large_integers = true
             }
-            Some(at) if known.fields[at].is_inferred || is_result => widen(
-                &mut known.fields[at].kind,
-                &field.kind,
-                new_fields,
-                is_result,
-            ),
+            Some(at) if known.fields[at].is_inferred || is_result => {
+                let known = &mut known.fields[at];
+                known.is_widened |= widen(&mut known.kind, &field.kind, new_fields, is_result);
+            }
             Some(_) => {}
             None if !known.is_closed || field.kind == Type::Unknown => {}
             None if new_fields == NewFields::Add && known.fields.len() >= FIELDS_MAX => {}
@@ -141,14 +139,19 @@ fn widen_fields(known: &mut Struct, found: &[Field], new_fields: NewFields, is_r
     }
 }
 
-fn widen(known: &mut Type, found: &Type, new_fields: NewFields, is_result: bool) {
+/// Returns whether its own integers, or those of its items, have become doubles.
+fn widen(known: &mut Type, found: &Type, new_fields: NewFields, is_result: bool) -> bool {
     match (known, found) {
-        (known @ Type::Bigint, Type::Double) => *known = Type::Double,
+        (known @ Type::Bigint, Type::Double) => {
+            *known = Type::Double;
+            true
+        }
         (Type::List(known), Type::List(found)) => widen(known, found, new_fields, is_result),
         (Type::Struct(known), Type::Struct(found)) => {
-            widen_fields(known, &found.fields, new_fields, is_result)
+            widen_fields(known, &found.fields, new_fields, is_result);
+            false
         }
-        _ => {}
+        _ => false,
     }
 }
 

@@ -206,7 +206,7 @@ impl<'a> Reader<'a> {
             (_, Type::Text) => Value::text(self.lexer.skip_value()?),
             (b't' | b'f', Type::Boolean) => Value::Boolean(self.lexer.boolean()?),
             (b'"', Type::Timestamp) if is_inferred => Value::Integer(
-                exact_timestamp(&self.lexer.string()?).ok_or_else(|| misfit("another string"))?,
+                iso_timestamp(&self.lexer.string()?).ok_or_else(|| misfit("another string"))?,
             ),
             (b'-' | b'0'..=b'9', _) => {
                 let number = self.lexer.number()?;
@@ -293,15 +293,10 @@ fn parse_string(text: &str, kind: &Type) -> Option<Value<'static>> {
     })
 }
 
-/// Only for a date with a time of day in ISO 8601, and at most microseconds.
-pub fn exact_timestamp(text: &str) -> Option<i64> {
-    let after_seconds = text.get("2026-01-31T14:30:00".len()..)?;
-    let digits = after_seconds
-        .bytes()
-        .skip(1)
-        .take_while(u8::is_ascii_digit)
-        .count();
-    (text.as_bytes()[4] == b'-' && digits <= 6).then(|| parse_timestamp(text))?
+/// Only for a date with a time of day in ISO 8601.
+pub fn iso_timestamp(text: &str) -> Option<i64> {
+    let has_seconds = text.len() >= "2026-01-31T14:30:00".len();
+    (has_seconds && text.as_bytes()[4] == b'-').then(|| parse_timestamp(text))?
 }
 
 /// Text without an offset is in UTC. Many loggers write a comma before the fraction.

@@ -5,7 +5,7 @@ use klamm_converters::Converted;
 use klamm_sql_data::{DECIMAL_DIGITS_MAX, Field, TimeKind, Type};
 use klamm_value::json::Lexer;
 
-use super::json::{EXACT_INTEGER_MAX, exact_timestamp};
+use super::json::{EXACT_INTEGER_MAX, iso_timestamp};
 use super::{DEPTH_MAX, FIELDS_MAX};
 
 pub type Members = IndexMap<String, Shape>;
@@ -78,9 +78,7 @@ impl Shape {
                 }
                 _ => *has_fraction = true,
             },
-            (Shape::Timestamp(kind), b'"')
-                if exact_timestamp(&lexer.clone().string()?).is_some() =>
-            {
+            (Shape::Timestamp(kind), b'"') if iso_timestamp(&lexer.clone().string()?).is_some() => {
                 let found = time_kind(&lexer.string()?);
                 *kind = kind.filter(|it| *it == found);
             }

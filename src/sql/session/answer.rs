@@ -6,11 +6,12 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use anyhow::Result;
 use datafusion::arrow::array::RecordBatch;
-use datafusion::arrow::datatypes::{Schema, SchemaRef};
+use datafusion::arrow::datatypes::{FieldRef, Schema, SchemaRef};
 use futures_util::stream::{self, BoxStream};
 use futures_util::{Stream, StreamExt};
 use klamm_command::output::counted;
 use klamm_sql_data::{Field, Row, Type, Value, batch_of};
+use klamm_sql_language::visible_name;
 
 /// What a statement gives.
 pub enum Answer {
@@ -45,6 +46,14 @@ pub struct Rows {
     pub notices: Vec<String>,
     /// Counts malformed records, if those are skipped.
     pub(crate) skipped: Option<Arc<AtomicU64>>,
+}
+
+impl Columns {
+    /// Without the numbers that tell equal names apart.
+    pub fn visible_schema(&self) -> Schema {
+        let rename = |field: &FieldRef| (**field).clone().with_name(visible_name(field.name()));
+        Schema::new(Vec::from_iter(self.schema.fields().iter().map(rename)))
+    }
 }
 
 impl From<SchemaRef> for Columns {

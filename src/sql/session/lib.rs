@@ -18,7 +18,7 @@ use klamm_sql_language::{Create, Emit, Select, Statement};
 use klamm_sql_planner::Plan;
 use klamm_sql_queries::{Catalog, Failures};
 use klamm_sql_read::{Metadata, Source};
-use klamm_sql_tables::{Cluster, Inputs, Slice, TableCache};
+use klamm_sql_tables::{Cluster, Inputs, RepeatableView, Slice, TableCache};
 
 pub use answer::{Answer, Columns, Rows, table_of};
 pub use insert::known_columns;
@@ -64,6 +64,8 @@ pub struct Session {
     pub failures: Failures,
     /// Only a server has one.
     pub cache: Option<Arc<TableCache>>,
+    /// Set during a transaction whose queries must see the same records.
+    pub view: Option<Arc<RepeatableView>>,
 }
 
 impl Session {
@@ -79,6 +81,7 @@ impl Session {
             runtime,
             failures: Failures::default(),
             cache: None,
+            view: None,
         })
     }
 
@@ -128,7 +131,7 @@ impl Session {
                 catalog.await?.statuses().await?,
             )?),
             Statement::ShowCreate(name) => {
-                Answer::Text("statement", catalog.await?.get(name)?.statement())
+                Answer::Text("statement", catalog.await?.get(name)?.description())
             }
             Statement::Create(create) => Answer::Done(self.create(create, catalog.await?).await?),
             Statement::ExplainCreate(it) => {
@@ -192,8 +195,8 @@ impl Session {
         };
         if let Some((topic, _)) = snapshots.iter().find(|(_, it)| waits && is_uneven(it)) {
             messages.push(format!(
-                "{topic} has empty partitions, so windows stay open until a current record \
-                 arrives. To close them anyway: ALTER QUERY {name} SET (idle_timeout = '10 \
+                "{topic} has empty partitions, so windows stay open until each partition has a \
+                 record. To close them anyway: ALTER QUERY {name} SET (idle_timeout = '10 \
                  seconds')"
             ));
         }

@@ -41,10 +41,13 @@ struct Started {
 impl<'a> Query<'a> {
     /// Looks up the query's topics, and fixes the offsets up to which it reads them.
     pub async fn new(session: &'a Session, select: &'a Select) -> Result<Query<'a>> {
-        let inputs = session
+        let mut inputs = session
             .cluster
             .look_up(select, session.settings.sample, session.cache.as_deref())
             .await?;
+        if let Some(view) = &session.view {
+            view.restrict(&session.cluster, &mut inputs).await?;
+        }
         Ok(Query {
             session,
             select,
@@ -81,6 +84,9 @@ impl<'a> Query<'a> {
     /// Returns when the first rows are ready. A query that runs out of memory before then is tried again with a plan that needs
     /// less.
     pub async fn run(&self, progress: &ProgressBar) -> Result<Answer> {
+        if let Some(view) = &self.session.view {
+            view.note_tables(&self.inputs)?;
+        }
         let Started { scans, first, rest } = match self.start(SessionConfig::new(), progress).await
         {
             Err(error) if matches!(error.find_root(), DataFusionError::ResourcesExhausted(_)) => {

@@ -6,6 +6,7 @@ mod reader;
 mod scan;
 mod snapshot;
 mod table;
+mod view;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,6 +22,7 @@ pub use cache::{CachedTable, TableCache};
 pub use reader::{Chunk, Reader, Slice};
 pub use snapshot::snapshot;
 pub use table::{Scans, TopicTable};
+pub use view::{Changed, RepeatableView};
 
 use cache::Current;
 

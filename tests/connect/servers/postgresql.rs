@@ -59,6 +59,16 @@ impl PostgreSql {
         self.port
     }
 
+    /// For libpq, with the superuser's login.
+    pub fn connection_string(&self) -> String {
+        format!(
+            "host=127.0.0.1 port={} user={} password={}",
+            self.port,
+            Self::USER,
+            Self::PASSWORD
+        )
+    }
+
     /// The data directory.
     pub fn directory(&self) -> &Path {
         self.directory.path()

@@ -2,13 +2,17 @@
 
 mod cache;
 mod logins;
+mod oracle;
+mod transactions;
 
 use std::process::Command;
+use std::{env, fs};
 
 use klamm_harness::process::Process;
 use klamm_harness::sql::{Ended, User, assert_mentions, retry};
 
-use crate::scripts::file;
+use crate::postgresql::PostgreSql;
+use crate::scripts::{file, run};
 use crate::server::Server;
 
 /// A worker that listens for them.
@@ -49,6 +53,28 @@ impl Listener {
         )
     }
 
+    /// Sends the commands over one connection, and goes on after an error.
+    fn script(&self, commands: &[&str]) -> Ended {
+        let mut psql = Command::new("psql");
+        psql.args([
+            "--no-psqlrc",
+            "--no-password",
+            "--no-align",
+            "--tuples-only",
+            "--quiet",
+        ]);
+        psql.args(commands.iter().flat_map(|command| ["--command", command]));
+        Ended(
+            psql.envs([
+                ("PGHOST", "127.0.0.1"),
+                ("PGHOSTADDR", "127.0.0.1"),
+                ("PGPORT", &self.port),
+            ])
+            .output()
+            .unwrap(),
+        )
+    }
+
     #[track_caller]
     fn psql(&self, command: &str) -> String {
         self.psql_with("", command).stdout().trim().into()
@@ -71,6 +97,36 @@ fn shop() -> (Server, Listener) {
     server.fill("orders", &[oslo, bonn]);
     let listener = Listener::start(&server, &[]);
     (server, listener)
+}
+
+/// The Python with the packages that a folder of tests/sql needs.
+fn python_of(folder: &str) -> String {
+    run(&mut Command::new(file(&format!(
+        "tests/sql/{folder}/install.sh"
+    ))))
+    .trim()
+    .into()
+}
+
+#[test]
+#[ignore = "needs PostgreSQL and `cargo build -p klamm-sql`, and downloads the tools"]
+fn the_analysts_tools_of_the_manual_list_and_read_topics() {
+    let ((_server, listener), database) = (shop(), PostgreSql::start());
+    let mut tools = Command::new(python_of("tools"));
+    let table = run(tools
+        .arg(file("tests/sql/tools/tools.py"))
+        .args([listener.port.clone(), database.connection_string()]));
+    let path = file("docs/guides/postgresql-clients.md");
+    let page = fs::read_to_string(&path).unwrap();
+    let (before, rest) = page.split_at(page.find("| Tool |").unwrap());
+    let made = format!("{before}{table}{}", &rest[rest.find("\n\n").unwrap() + 1..]);
+    match env::var_os("KLAMM_UPDATE_DOCS") {
+        Some(_) => fs::write(path, made).unwrap(),
+        None => assert!(
+            page == made,
+            "KLAMM_UPDATE_DOCS=1 writes this table into the manual:\n{table}"
+        ),
+    }
 }
 
 fn check_drivers(language: &str) {
@@ -135,4 +191,24 @@ fn topics_look_like_postgresql_tables_to_psql_and_dashboards() {
     let series = r#"SELECT floor(extract(epoch from placed)/7200)*7200 AS "time", count(*) FROM orders
         WHERE placed BETWEEN '2026-01-31T11:00:00.5Z' AND '2026-01-31T14:00:00Z' GROUP BY 1 ORDER BY count"#;
     assert_eq!(db.psql(series), "1769860800|2");
+}
+
+/// The programs themselves haven't been tried.
+#[test]
+#[ignore = "needs psql, and `cargo build -p klamm-sql`"]
+fn postgresql_queries_like_those_of_dbeaver_metabase_superset_and_pgx_work() {
+    let (_server, db) = shop();
+    for (query, expected) in [
+        ("SELECT n.oid, n.* FROM pg_catalog.pg_namespace n WHERE nspname = 'public'", "2200|2200|public|10|"),
+        (
+            "SELECT c.relname, s.n_live_tup, pg_get_partkeydef(c.oid) FROM pg_class c LEFT JOIN pg_stat_user_tables s ON s.relid = c.oid
+             WHERE has_any_column_privilege(current_user, 'public.' || quote_ident(c.relname), 'select') ORDER BY 1",
+            "orders||\npage-views||",
+        ),
+        ("SELECT has_table_privilege('orders', 'INSERT'), has_table_privilege('orders', 'DELETE')", "t|f"),
+        ("SELECT pg_backend_pid() IS NOT NULL, current_setting('nothing', true)", "t|"),
+        ("SELECT coalesce('1', id), round(price, '1'), id + '1' FROM orders ORDER BY id LIMIT '1' OFFSET '0'", "1|7.5|10"),
+    ] {
+        assert_eq!(db.psql(query), expected, "{query}");
+    }
 }

@@ -130,14 +130,14 @@ impl Aggregate {
         }
         match self.dialect {
             Dialect::First => scope.set(&[], group.as_ref()),
-            Dialect::Current => scope.set(&[], group.map(Compact).as_ref()),
+            Dialect::Second | Dialect::Current => scope.set(&[], group.map(Compact).as_ref()),
         }
     }
 
     fn load(&self, scope: &mut MapScope<'_, '_, impl Operator>) -> Result<Option<Group>> {
         match self.dialect {
             Dialect::First => scope.get(&[]),
-            Dialect::Current => Ok(scope.get(&[])?.map(|Compact(it)| it)),
+            Dialect::Second | Dialect::Current => Ok(scope.get(&[])?.map(|Compact(it)| it)),
         }
     }
 

@@ -154,7 +154,7 @@ impl KeptValues<'_> {
         name.extend(self.start());
         match self.dialect {
             Dialect::First => value.write_sortable(&mut name),
-            Dialect::Current => value.write_comparable(&mut name),
+            Dialect::Second | Dialect::Current => value.write_comparable(&mut name),
         }
         if self.call.function == Function::Max {
             invert(&mut name[self.start().len()..]);

@@ -5,7 +5,7 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::common::{DFSchema, ScalarValue};
 use datafusion::logical_expr::{Expr, ExprSchemable, lit};
 use klamm_sql_data::{Field, Type};
-use klamm_sql_language::{Kind, Select, Target, resolve};
+use klamm_sql_language::{Kind, Select, Target, resolve, visible_name};
 use klamm_sql_read::Metadata;
 use klamm_sql_topology::identifier;
 
@@ -34,7 +34,7 @@ impl Selected {
     ) -> Result<Selected> {
         let (mut selected, mut columns) = (Selected::default(), Vec::new());
         for (table, field) in schema.iter() {
-            let (name, value) = (field.name(), Expr::from((table, field)));
+            let (name, value) = (visible_name(field.name()), Expr::from((table, field)));
             match Metadata::named(name) {
                 Some(Metadata::Key) if kind == Kind::Stream && selected.key.is_none() => {
                     let kind = Type::from_arrow(field.data_type()).filter(|it| *it == Type::Bytes);

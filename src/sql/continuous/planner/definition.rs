@@ -105,7 +105,7 @@ impl Definition {
         let options = &self.options;
         let idle_timeout =
             options.idle_timeout.unwrap_or(DEFAULT_IDLE_TIMEOUT) + self.input_delay();
-        if let (Some(grace), None, Dialect::Current) =
+        if let (Some(grace), None, Dialect::Second | Dialect::Current) =
             (options.grace, options.idle_timeout, self.dialect)
         {
             config = config.idle_only_when_live(idle_timeout + grace);
@@ -128,6 +128,23 @@ impl Definition {
     /// The name of its group and of its state directory, and the beginning of its internal topics' names.
     pub fn application(&self, prefix: &str) -> String {
         application(prefix, &self.name, self.topic_id)
+    }
+
+    /// The statement, with a comment on the rules of an earlier release if the query keeps them.
+    pub fn description(&self) -> String {
+        let differences = String::from_iter(
+            self.dialect
+                .differences()
+                .iter()
+                .map(|rule| format!("\n   - {rule}")),
+        );
+        match differences.is_empty() {
+            true => self.statement(),
+            false => format!(
+                "{}\n/* Unlike a new query, it keeps these rules of the release that created it:{differences}\n*/",
+                self.statement()
+            ),
+        }
     }
 
     /// The statement that would create this query.

@@ -159,7 +159,7 @@ fn with_pattern(function: &str, time: &Expr, pattern: &Expr) -> Result<Option<Ex
     )))
 }
 
-/// The template's expression, with the operands in place of `$0` and `$1`.
+/// The template's expression, with the operands in place of `$0`, `$1` and so on.
 pub fn fill(template: &str, operands: &[&Expr]) -> Expr {
     let parser = Parser::new(&GenericDialect).try_with_sql(template);
     let mut expr = parser
@@ -171,7 +171,7 @@ pub fn fill(template: &str, operands: &[&Expr]) -> Expr {
             ..
         }) = part
         {
-            *part = operands[usize::from(name == "$1")].clone();
+            *part = operands[name[1..].parse::<usize>().expect("the templates are valid")].clone();
         }
         ControlFlow::<()>::Continue(())
     });

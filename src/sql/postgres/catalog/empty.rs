@@ -14,7 +14,7 @@ use crate::dialect::{self, rewrite_expressions};
 
 const EMPTY_TABLES: &str = "pg_am pg_attrdef pg_collation pg_constraint pg_depend pg_description pg_enum pg_extension pg_foreign_server \
     pg_foreign_table pg_get_keywords pg_index pg_indexes pg_inherits pg_matviews pg_opclass pg_partitioned_table pg_policy pg_proc pg_publication \
-    pg_publication_rel pg_range pg_rewrite pg_sequence pg_shdescription pg_statistic_ext pg_tablespace pg_trigger pg_views \
+    pg_publication_rel pg_range pg_rewrite pg_sequence pg_shdescription pg_stat_wal_receiver pg_statistic_ext pg_tablespace pg_trigger pg_views \
     information_schema.constraint_column_usage information_schema.key_column_usage information_schema.referential_constraints \
     information_schema.routines information_schema.table_constraints information_schema.views";
 const AGGREGATES: [&str; 6] = ["array_agg", "count", "max", "min", "string_agg", "sum"];
@@ -168,7 +168,14 @@ fn replace_columns_by_null(syntax: &mut impl VisitMut, tables: &[String]) {
 }
 
 fn is_column_of(expr: &Expr, tables: &[String]) -> bool {
-    matches!(expr, Expr::CompoundIdentifier(path) if tables.contains(&path[path.len() - 2].value))
+    match expr {
+        Expr::CompoundIdentifier(path) => tables.contains(&path[path.len() - 2].value),
+        // postgres_fdw names these columns of `pg_collation` without their table.
+        Expr::Identifier(name) => {
+            !tables.is_empty() && ["collname", "collnamespace"].contains(&&*name.value)
+        }
+        _ => false,
+    }
 }
 
 fn function_of(item: &SelectItem) -> Option<String> {

@@ -1,6 +1,6 @@
 //! The functions, operators and casts in queries of system tables.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use anyhow::Result;
@@ -20,6 +20,11 @@ use klamm_sql_postgres_values::PgType;
 
 use super::name_of;
 use crate::dialect::{SCHEMA, rewrite_expressions, string};
+
+pub const PRIVILEGE_TESTS: [&str; 2] = ["has_table_privilege", "has_any_column_privilege"];
+
+/// The OIDs of the topics, each with a privilege in lower case that the client has on it.
+pub type Rights = HashSet<(i64, String)>;
 
 pub fn translate(syntax: &mut ast::Statement) -> Result<()> {
     rewrite_expressions(syntax, |expr| {
@@ -45,6 +50,16 @@ pub fn translate(syntax: &mut ast::Statement) -> Result<()> {
                 op: BinaryOperator::PGCustomBinaryOperator(path),
                 right,
             } => path.last().and_then(|name| operator(name, left, right)),
+            // A `regproc` is both a name and an OID, and ADBC asks for the types that have these functions.
+            Expr::BinaryOp {
+                left,
+                op: BinaryOperator::NotEq,
+                right,
+            } if ["typreceive", "typsend"].contains(&&*left.to_string())
+                && right.to_string() == "0" =>
+            {
+                Some(fill("true", &[]))
+            }
             Expr::CompoundIdentifier(path) if path.len() == 3 => {
                 Some(Expr::CompoundIdentifier(path[1..].into()))
             }
@@ -97,6 +112,13 @@ fn operator(name: &str, left: &Expr, right: &Expr) -> Option<Expr> {
 fn function(call: &ast::Function) -> Option<Expr> {
     let arguments = arguments_of(call);
     let template = match (&*name_of(&call.name), arguments.len()) {
+        // The user can only be the client's own.
+        (name, 2 | 3) if PRIVILEGE_TESTS.contains(&name) => {
+            return Some(fill(
+                "has_right($0::text, $1)::boolean",
+                &arguments[arguments.len() - 2..],
+            ));
+        }
         (
             "pg_table_is_visible"
             | "pg_type_is_visible"
@@ -104,6 +126,7 @@ fn function(call: &ast::Function) -> Option<Expr> {
             | "has_database_privilege",
             _,
         ) => "true",
+        ("pg_my_temp_schema", 0) => "0",
         ("pg_encoding_to_char", _) => "'UTF8'",
         (
             "obj_description"
@@ -113,7 +136,8 @@ fn function(call: &ast::Function) -> Option<Expr> {
             | "pg_get_userbyid"
             | "pg_size_pretty"
             | "pg_get_constraintdef"
-            | "pg_get_indexdef",
+            | "pg_get_indexdef"
+            | "pg_get_partkeydef",
             _,
         ) => "NULL::text",
         // psql lists a table's options with it.
@@ -151,7 +175,7 @@ fn cast(value: &Expr, kind: &str) -> Option<Expr> {
     Some(fill(template, &[value]))
 }
 
-pub fn register(context: &SessionContext, topics: &BTreeMap<i64, TopicMetadata>) {
+pub fn register(context: &SessionContext, topics: &BTreeMap<i64, TopicMetadata>, rights: Rights) {
     let names: HashMap<_, _> = topics
         .iter()
         .map(|(oid, it)| (oid.to_string(), it.name.to_string()))
@@ -160,6 +184,16 @@ pub fn register(context: &SessionContext, topics: &BTreeMap<i64, TopicMetadata>)
         .iter()
         .map(|(oid, name)| (name.clone(), oid.clone()))
         .collect();
+    let oids_by_name = oids.clone();
+    add(context, "has_right", move |[table, privileges]| {
+        let oid = oids_by_name
+            .get(parse_ident(table).last()?)
+            .map_or(table, String::as_str)
+            .parse()
+            .ok()?;
+        let is_granted = |privilege: &str| rights.contains(&(oid, privilege.trim().to_lowercase()));
+        Some(privileges.split(',').any(is_granted).to_string())
+    });
     add(context, "topic_name", move |[oid]| names.get(oid).cloned());
     add(context, "topic_oid", move |[name]| {
         oids.get(parse_ident(name).last()?).cloned()

@@ -20,7 +20,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use klamm_client::TopicMetadata;
 use klamm_model::Operation;
 use klamm_sql_data::{Row, TimeKind, Type, Value};
-use klamm_sql_language::{plan_query, visit_mut, visit_relations};
+use klamm_sql_language::{Dialect, visit_expressions, visit_mut, visit_relations};
 use klamm_sql_postgres_values::{PgType, modifier};
 use klamm_sql_read::{Metadata, Source};
 use klamm_sql_session::{Rows, Session, table_of};
@@ -28,6 +28,7 @@ use klamm_sql_tables::snapshot;
 
 use super::dialect;
 use super::variables::Variables;
+use functions::{PRIVILEGE_TESTS, Rights};
 
 /// Lower ones are those of PostgreSQL's own objects.
 const FIRST_OID: i64 = 16_384;
@@ -72,6 +73,8 @@ pub struct CatalogQuery {
     /// Selects the topics whose columns it needs, since each takes a sample.
     sampled: Option<Box<ast::Statement>>,
     settings: RecordBatch,
+    /// Each topic then takes two requests.
+    asks_for_rights: bool,
 }
 
 /// asyncpg follows the types in a type recursively. Here only arrays contain another.
@@ -96,6 +99,16 @@ pub fn is_read_by(syntax: &ast::Statement) -> bool {
             false => ControlFlow::Continue(()),
         }
     });
+    found.is_break() || asks_for_rights(syntax)
+}
+
+fn asks_for_rights(syntax: &ast::Statement) -> bool {
+    let found = visit_expressions(syntax, |expr| match expr {
+        ast::Expr::Function(call) if PRIVILEGE_TESTS.contains(&&*name_of(&call.name)) => {
+            ControlFlow::Break(())
+        }
+        _ => ControlFlow::Continue(()),
+    });
     found.is_break()
 }
 
@@ -119,6 +132,7 @@ impl CatalogQuery {
             dialect::translate(&mut syntax, variables).map(|()| Box::new(syntax))
         };
         Ok(CatalogQuery {
+            asks_for_rights: asks_for_rights(&syntax),
             sampled: narrowing::topics_with_columns(&syntax)
                 .map(translate)
                 .transpose()?,
@@ -134,7 +148,7 @@ impl CatalogQuery {
 
     pub async fn outline(&self) -> Result<LogicalPlan> {
         let context = SessionContext::new();
-        fill_context(&context, &self.settings, &BTreeMap::new())?;
+        fill_context(&context, &self.settings, &BTreeMap::new(), Rights::new())?;
         context.register_batch("columns", table_of(&COLUMNS, [])?)?;
         Ok(plan(&context, &self.syntax).await?.into_unoptimized_plan())
     }
@@ -145,7 +159,16 @@ impl CatalogQuery {
             SessionConfig::new().with_target_partitions(1),
             session.runtime.clone(),
         );
-        fill_context(&context, &self.settings, &topics)?;
+        let asked = stream::iter(topics.iter().filter(|_| self.asks_for_rights));
+        let rights = asked
+            .map(|(oid, topic)| rights_on(session, *oid, topic))
+            .buffered(PARALLEL_SAMPLES);
+        fill_context(
+            &context,
+            &self.settings,
+            &topics,
+            rights.try_concat().await?,
+        )?;
         let mut sampled = Vec::<i64>::new();
         if let Some(query) = &self.sampled {
             for batch in plan(&context, query).await?.collect().await? {
@@ -161,7 +184,9 @@ impl CatalogQuery {
 }
 
 async fn plan(context: &SessionContext, syntax: &ast::Statement) -> Result<DataFrame> {
-    let plan = plan_query(context, syntax.clone()).await?;
+    let plan = Dialect::Current
+        .plan(context, syntax.clone(), &Default::default())
+        .await?;
     Ok(DataFrame::new(context.state(), plan))
 }
 
@@ -170,6 +195,7 @@ fn fill_context(
     context: &SessionContext,
     settings: &RecordBatch,
     topics: &BTreeMap<i64, TopicMetadata>,
+    rights: Rights,
 ) -> Result<()> {
     let rows = topics
         .iter()
@@ -187,7 +213,7 @@ fn fill_context(
     });
     context.register_batch("types", table_of(&TYPES, types)?)?;
     context.register_batch("settings", settings.clone())?;
-    functions::register(context, topics);
+    functions::register(context, topics, rights);
     Ok(())
 }
 
@@ -203,6 +229,15 @@ fn by_oid(mut topics: Vec<TopicMetadata>) -> BTreeMap<i64, TopicMetadata> {
         numbered.insert(oid, topic);
     }
     numbered
+}
+
+async fn rights_on(session: &Session, oid: i64, topic: &TopicMetadata) -> Result<Rights> {
+    let mut rights = Rights::new();
+    for (operation, privilege) in [(Operation::Read, "select"), (Operation::Write, "insert")] {
+        let denial = session.cluster.find_denial(operation, &topic.name).await?;
+        rights.extend(denial.is_none().then(|| (oid, privilege.into())));
+    }
+    Ok(rights)
 }
 
 /// Those of `SELECT *`, or none if the user may not read the topic.

@@ -1,5 +1,7 @@
 //! A result's values in PostgreSQL's text and binary formats.
 
+use std::fmt::{Display, LowerExp, Write};
+
 use anyhow::{Context, Result};
 use bytes::{BufMut, BytesMut};
 use datafusion::arrow::array::{Array, ArrayRef, AsArray};
@@ -44,10 +46,22 @@ pub fn write_cell(
         let start = out.len();
         match is_binary {
             true => write_binary(values, row, kind, out)?,
-            false => out.put_slice(text(values, row, kind)?.as_bytes()),
+            false => write_text(values, row, kind, out)?,
         }
         let length = i32::try_from(out.len() - start)?;
         out[start - 4..start].copy_from_slice(&length.to_be_bytes());
+    }
+    Ok(())
+}
+
+/// Appends the text of a value that isn't null.
+pub fn write_text(values: &ArrayRef, row: usize, kind: PgType, out: &mut BytesMut) -> Result<()> {
+    match values.data_type() {
+        DataType::Int64 => write!(out, "{}", values.as_primitive::<Int64Type>().value(row))?,
+        DataType::Utf8 if !values.as_string::<i32>().value(row).contains('\0') => {
+            out.put_slice(values.as_string::<i32>().value(row).as_bytes())
+        }
+        _ => out.put_slice(cell_text(values, row, kind)?.as_bytes()),
     }
     Ok(())
 }
@@ -76,7 +90,7 @@ fn write_binary(values: &ArrayRef, row: usize, kind: PgType, out: &mut BytesMut)
         ),
         Scalar::Float4 => out.put_f32(values.as_primitive::<Float32Type>().value(row)),
         Scalar::Float8 => out.put_f64(values.as_primitive::<Float64Type>().value(row)),
-        Scalar::Numeric => write_numeric(&text(values, row, kind)?, out),
+        Scalar::Numeric => write_numeric(&cell_text(values, row, kind)?, out),
         Scalar::Bytea => out.put_slice(values.as_binary::<i32>().value(row)),
         Scalar::Date => out.put_i32(
             values
@@ -97,19 +111,19 @@ fn write_binary(values: &ArrayRef, row: usize, kind: PgType, out: &mut BytesMut)
             out.put_i32(days);
             out.put_i32(months);
         }
-        _ => out.put_slice(text(values, row, kind)?.as_bytes()),
+        _ => write_text(values, row, kind, out)?,
     }
     Ok(())
 }
 
-fn text(values: &ArrayRef, row: usize, kind: PgType) -> Result<String> {
+/// A value that isn't null, of a column from [`prepare_cells`].
+pub fn cell_text(values: &ArrayRef, row: usize, kind: PgType) -> Result<String> {
     let usual = || klamm_sql_output::text(values, row).map(Option::unwrap_or_default);
     Ok(match kind.scalar {
         _ if kind.is_array => array_text(&items_at(values, row, kind)?, kind.item())?,
         Scalar::Bool => usual()?[..1].into(),
-        Scalar::Float4 | Scalar::Float8 => {
-            usual()?.trim_end_matches(".0").replace("inf", "Infinity")
-        }
+        Scalar::Float4 => float_text(values.as_primitive::<Float32Type>().value(row), f32::DIGITS),
+        Scalar::Float8 => float_text(values.as_primitive::<Float64Type>().value(row), f64::DIGITS),
         Scalar::Date | Scalar::Timestamp => date_text(&usual()?, "")?,
         Scalar::Timestamptz => date_text(&usual()?, "+00")?,
         Scalar::Time => without_final_zeros(&usual()?).into(),
@@ -117,6 +131,19 @@ fn text(values: &ArrayRef, row: usize, kind: PgType) -> Result<String> {
         // PostgreSQL's text never has this character, and some clients would silently drop all that follows it.
         _ => usual()?.replace('\0', "\u{2400}"),
     })
+}
+
+/// With an exponent if it is tiny, or has more than `digits` before its point.
+fn float_text(number: impl Display + LowerExp, digits: u32) -> String {
+    let scientific = format!("{number:e}");
+    match scientific
+        .split_once('e')
+        .and_then(|(mantissa, exponent)| Some((mantissa, exponent.parse::<i32>().ok()?)))
+    {
+        None => scientific.replace("inf", "Infinity"),
+        Some((_, exponent)) if (-4..digits as i32).contains(&exponent) => number.to_string(),
+        Some((mantissa, exponent)) => format!("{mantissa}e{exponent:+03}"),
+    }
 }
 
 fn items_at(lists: &ArrayRef, row: usize, kind: PgType) -> Result<ArrayRef> {
@@ -128,7 +155,7 @@ fn array_text(items: &ArrayRef, kind: PgType) -> Result<String> {
         if items.is_null(index) {
             return Ok("NULL".into());
         }
-        let text = text(items, index, kind)?;
+        let text = cell_text(items, index, kind)?;
         let is_special = |letter: char| letter.is_whitespace() || "{},\"\\".contains(letter);
         Ok(
             match text.is_empty() || text.contains(is_special) || text.eq_ignore_ascii_case("null")
@@ -176,12 +203,21 @@ fn interval_at(values: &ArrayRef, row: usize) -> (i32, i32, i64) {
 
 fn interval_text((months, days, micros): (i32, i32, i64)) -> String {
     let counts = [(months / 12, "year"), (months % 12, "mon"), (days, "day")];
-    let counts = counts.iter().filter(|(count, _)| *count != 0);
-    let mut parts = Vec::from_iter(
-        counts.map(|(count, unit)| format!("{count} {unit}{}", if *count == 1 { "" } else { "s" })),
-    );
+    let (mut parts, mut plus) = (Vec::new(), "");
+    // A positive part has a sign after a negative part.
+    for (count, unit) in counts.into_iter().filter(|(count, _)| *count != 0) {
+        let (sign, plural) = (
+            if count < 0 { "" } else { plus },
+            if count == 1 { "" } else { "s" },
+        );
+        parts.push(format!("{sign}{count} {unit}{plural}"));
+        plus = if count < 0 { "+" } else { "" };
+    }
     if micros != 0 || parts.is_empty() {
-        let (sign, seconds) = (if micros < 0 { "-" } else { "" }, micros.abs() / 1_000_000);
+        let (sign, seconds) = (
+            if micros < 0 { "-" } else { plus },
+            micros.abs() / 1_000_000,
+        );
         let clock = format!(
             "{sign}{:02}:{:02}:{:02}.{:06}",
             seconds / 3600,

@@ -2,8 +2,10 @@
 
 mod binary;
 mod cells;
+mod text;
 mod types;
 
 pub use binary::{read_array, read_as_text};
-pub use cells::{prepare_cells, write_cell};
+pub use cells::{cell_text, prepare_cells, write_cell, write_text};
+pub use text::{read_bytes, split_array};
 pub use types::{PgType, Scalar, modifier};

@@ -90,7 +90,7 @@ async fn a_row_that_fails_stops_the_query_or_becomes_a_dead_letter() {
         ))
         .await
         .unwrap();
-    assert_eq!(written.rows, [r#"{"n":2}"#]);
+    assert_eq!(written.rows, [r#"{"n":2.0}"#]);
     assert!(written.dead_letters[0].starts_with("can't compute the row []"));
     assert_eq!(written.dead_letters[1..], ["{", r#"{"n": 0}"#]);
 }

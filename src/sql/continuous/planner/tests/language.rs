@@ -86,7 +86,7 @@ async fn what_datafusion_gets_wrong_is_refused() {
         ("SELECT n FROM t EXCEPT ALL SELECT n FROM t", "EXCEPT ALL"),
         ("SELECT n FROM t PREWHERE n > 1", "PREWHERE"),
         ("SELECT -n FROM t", "verflow"),
-        ("SELECT sum(d) FROM t", "Decimal128"),
+        ("SELECT sum(d) FROM t", "DECIMAL(38, 0)"),
     ] {
         assert_fails(rig.once(select).await, reason);
     }
@@ -218,7 +218,6 @@ async fn text_is_hashed_and_read_as_json() {
         rig.once("SELECT json_value(_value, '$.l[*]') FROM t").await,
         "takes a path",
     );
-    assert_fails(rig.once("SELECT o ->> 'n' FROM t").await, "Struct");
 }
 
 #[tokio::test]

@@ -1,6 +1,7 @@
 //! Tests without a broker. Those with one are in `tests/sql`.
 
 mod continuous;
+mod dialect;
 mod language;
 mod random;
 mod results;

@@ -10,7 +10,7 @@ async fn each_format_gives_back_what_was_selected() {
         r#"b {"n": 0, "x": 0.0, "s": "", "at": "9999-12-31T00:00:00Z", "list": [{"b": false}, {}]}"#,
         r#"c {"list": []}"#,
     ]);
-    let select = "SELECT *, x / 0 AS odd, (n * 1.25)::DECIMAL(30, 2) AS money, t.at::DATE AS day, t.at::TIME AS clock,
+    let select = "SELECT *, x * 'Infinity'::DOUBLE AS odd, (n * 1.25)::DECIMAL(30, 2) AS money, t.at::DATE AS day, t.at::TIME AS clock,
                   [1.5::DECIMAL(3, 1)] AS prices, MAP {'k': 1} AS pairs FROM t";
     let expected = rig.once(select).await.unwrap();
     for format in ["avro", "JSON", "protobuf"] {

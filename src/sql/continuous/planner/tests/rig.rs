@@ -68,7 +68,10 @@ impl Rig {
 
     /// The rows as sorted JSON.
     pub async fn once(&self, query: &str) -> Result<Vec<String>> {
-        let select = Select::parse(query)?;
+        self.run(&Select::parse(query)?).await
+    }
+
+    pub async fn run(&self, select: &Select) -> Result<Vec<String>> {
         let context = language::context(
             SessionConfig::new().with_target_partitions(1),
             Default::default(),
@@ -82,7 +85,7 @@ impl Rig {
             Arc::new(MemTable::try_new(source.schema(), vec![vec![rows]]).unwrap()) as _
         };
         let plan = select
-            .plan(&context, &self.sources(&select).await?, table)
+            .plan(&context, &self.sources(select).await?, table)
             .await?;
         Ok(as_json(
             &context.execute_logical_plan(plan).await?.collect().await?,

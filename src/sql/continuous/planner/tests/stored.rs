@@ -3,6 +3,7 @@
 //! Each line of `stored.jsonl` has a definition, and what it writes to its changelogs, its repartition topics and its result. A
 //! difference, as after an upgrade of DataFusion, needs a migration.
 
+use klamm_sql_language::{Dialect, parse};
 use klamm_streams::Topic;
 use klamm_streams::format::{Nullable, Raw};
 use serde::Deserialize;
@@ -63,4 +64,14 @@ async fn a_query_is_refused_if_its_plan_would_store_other_columns() {
     let Case { mut definition, .. } = serde_json::from_str(line).unwrap();
     definition.select = definition.select.replacen("l.x", "l.n", 1);
     super::assert_fails(definition.plan().await, "store its state differently");
+}
+
+#[test]
+fn a_description_says_which_earlier_rules_a_query_keeps() {
+    let line = include_str!("stored.jsonl").lines().last().unwrap();
+    let Case { mut definition, .. } = serde_json::from_str(line).unwrap();
+    assert!(definition.description().contains("bitwise XOR"));
+    assert_eq!(parse(&definition.description()).unwrap().len(), 1);
+    definition.dialect = Dialect::Current;
+    assert_eq!(definition.description(), definition.statement());
 }

@@ -1,10 +1,11 @@
-//! Exact aggregates of floats over a moving frame. In DataFusion's, a large value leaves its rounding error in all later rows.
+//! Exact aggregates of floats. In DataFusion's, rounding errors add up, and in a moving frame a large value leaves its error in all
+//! later rows.
 
 use std::sync::Arc;
 
 use datafusion::arrow::array::{ArrayRef, AsArray};
-use datafusion::arrow::datatypes::{DataType::Float64, Float64Type};
-use datafusion::common::{Result, ScalarValue, not_impl_err};
+use datafusion::arrow::datatypes::{DataType::Binary, DataType::Float64, Float64Type};
+use datafusion::common::{DataFusionError, Result, ScalarValue, internal_datafusion_err};
 use datafusion::logical_expr::{self as logical, AggregateUDF, Volatility, create_udaf};
 use klamm_sql_data::Value;
 
@@ -22,15 +23,15 @@ pub fn exact_function(name: &str) -> Option<AggregateUDF> {
         vec![Float64],
         Float64.into(),
         Volatility::Immutable,
-        Arc::new(move |_| Ok(Box::new(Sliding(call.clone(), Accumulator::default())))),
-        Arc::default(),
+        Arc::new(move |_| Ok(Box::new(Exact(call.clone(), Accumulator::default())))),
+        vec![Binary].into(),
     ))
 }
 
 #[derive(Debug)]
-struct Sliding(Call, Accumulator);
+struct Exact(Call, Accumulator);
 
-impl Sliding {
+impl Exact {
     fn add(&mut self, arguments: &[ArrayRef], sign: i64) -> Result<()> {
         for number in arguments[0].as_primitive::<Float64Type>().iter().flatten() {
             self.1.add(&self.0.function, Value::float(number), sign);
@@ -39,7 +40,7 @@ impl Sliding {
     }
 }
 
-impl logical::Accumulator for Sliding {
+impl logical::Accumulator for Exact {
     fn update_batch(&mut self, arguments: &[ArrayRef]) -> Result<()> {
         self.add(arguments, 1)
     }
@@ -61,10 +62,22 @@ impl logical::Accumulator for Sliding {
     }
 
     fn state(&mut self) -> Result<Vec<ScalarValue>> {
-        not_impl_err!("a frame is never split")
+        let mut bytes = Vec::new();
+        postcard::to_extend(&self.1, &mut bytes).map_err(invalid_state)?;
+        Ok(vec![ScalarValue::Binary(Some(bytes))])
     }
 
-    fn merge_batch(&mut self, _: &[ArrayRef]) -> Result<()> {
-        not_impl_err!("a frame is never split")
+    fn merge_batch(&mut self, states: &[ArrayRef]) -> Result<()> {
+        for bytes in states[0].as_binary::<i32>().iter().flatten() {
+            self.1.merge(
+                &self.0.function,
+                postcard::from_bytes(bytes).map_err(invalid_state)?,
+            );
+        }
+        Ok(())
     }
+}
+
+fn invalid_state(error: impl std::fmt::Display) -> DataFusionError {
+    internal_datafusion_err!("a partial sum: {error}")
 }

@@ -1,0 +1,142 @@
+//! Arithmetic on intervals and timestamps.
+
+use datafusion::arrow::datatypes::DataType::{self, Duration, Float64, Int64};
+use datafusion::arrow::datatypes::{
+    DurationMicrosecondType, Float64Type, Int64Type, IntervalMonthDayNano,
+    IntervalMonthDayNanoType, IntervalUnit, TimeUnit, TimestampMicrosecondType,
+};
+use datafusion::arrow::error::ArrowError;
+use datafusion::common::{Result, ScalarValue, exec_datafusion_err};
+use datafusion::logical_expr::{Operator, ScalarUDF};
+use jiff::SignedDuration;
+use jiff::civil::{DateTime, date};
+use klamm_sql_data::{MICROS_PER_DAY, Type};
+
+use super::kernel::{by_column, by_row};
+
+/// The type of `INTERVAL`. A difference of timestamps has another type, a duration.
+pub const INTERVAL: DataType = DataType::Interval(IntervalUnit::MonthDayNano);
+const SECONDS_PER_DAY: f64 = 86_400.0;
+/// PostgreSQL counts from 2000, and rounds away from then.
+const EPOCH_MICROS: i64 = 10_957 * MICROS_PER_DAY;
+
+/// A duration as whole days and a remainder.
+pub fn as_interval() -> ScalarUDF {
+    by_row(
+        "as_interval",
+        &[Duration(TimeUnit::Microsecond)],
+        INTERVAL,
+        |row| {
+            let micros = row.get::<DurationMicrosecondType>(0);
+            interval(0, micros / MICROS_PER_DAY, micros % MICROS_PER_DAY)
+        },
+    )
+}
+
+/// Multiplies or divides an interval by a number. A fraction of a month becomes days, and a fraction of a day a time.
+pub fn scale_interval(operator: Operator) -> ScalarUDF {
+    let is_division = operator == Operator::Divide;
+    let name = if is_division {
+        "divide_interval"
+    } else {
+        "multiply_interval"
+    };
+    by_row(name, &[INTERVAL, Float64], INTERVAL, move |row| {
+        let (span, factor) = (
+            row.get::<IntervalMonthDayNanoType>(0),
+            row.get::<Float64Type>(1),
+        );
+        if is_division && factor == 0.0 {
+            return Err(ArrowError::DivideByZero.into());
+        }
+        let scale = |count: f64| {
+            if is_division {
+                count / factor
+            } else {
+                count * factor
+            }
+        };
+        let to_millionths = |number: f64| (number * 1e6).round_ties_even() / 1e6;
+        let (months, days) = (scale(span.months.into()), scale(span.days.into()));
+        let more_days = to_millionths(months.fract() * 30.0);
+        let seconds = to_millionths((days.fract() + more_days.fract()) * SECONDS_PER_DAY);
+        let micros = scale((span.nanoseconds / 1000) as f64) + seconds % SECONDS_PER_DAY * 1e6;
+        let days = days.trunc() + more_days.trunc() + (seconds / SECONDS_PER_DAY).trunc();
+        // NaN would become 0.
+        let whole = |number: f64| {
+            if number.is_nan() {
+                i64::MAX
+            } else {
+                number as i64
+            }
+        };
+        interval(whole(months), whole(days), whole(micros.round_ties_even()))
+    })
+}
+
+/// The years, months, days and time from the second timestamp to the first.
+pub fn age() -> ScalarUDF {
+    let time = Type::Timestamp.to_arrow();
+    by_row("age", &[time.clone(), time], INTERVAL, |row| {
+        let [end, start] = [0, 1].map(|argument| row.get::<TimestampMicrosecondType>(argument));
+        let (later, earlier) = (end.max(start), end.min(start));
+        let micros = later.rem_euclid(MICROS_PER_DAY) - earlier.rem_euclid(MICROS_PER_DAY);
+        let (later, earlier) = (civil(later)?, civil(earlier)?);
+        let days = i64::from(later.day() - earlier.day()) - i64::from(micros < 0);
+        let months = 12 * i64::from(later.year() - earlier.year())
+            + i64::from(later.month() - earlier.month())
+            - i64::from(days < 0);
+        let days = days + i64::from(days < 0) * i64::from(earlier.days_in_month());
+        let sign = if end < start { -1 } else { 1 };
+        interval(
+            sign * months,
+            sign * days,
+            sign * micros.rem_euclid(MICROS_PER_DAY),
+        )
+    })
+}
+
+/// For a cast to `TIME`. DataFusion's has nanoseconds, and can't be compared with a topic's microseconds.
+pub fn as_time() -> ScalarUDF {
+    by_column(
+        "as_time",
+        &[Type::Time.to_arrow()],
+        Type::Time.to_arrow(),
+        |arguments| Ok(arguments[0].clone()),
+    )
+}
+
+/// For a cast to a timestamp with this many digits after the point.
+pub fn round_time() -> ScalarUDF {
+    let time = Type::Timestamp.to_arrow();
+    by_row("as_rounded_time", &[time.clone(), Int64], time, |row| {
+        let unit = 10_i64.pow(6 - row.get::<Int64Type>(1).clamp(0, 6) as u32);
+        let micros = row
+            .get::<TimestampMicrosecondType>(0)
+            .saturating_sub(EPOCH_MICROS);
+        let rounded = micros.saturating_add(micros.signum() * (unit / 2)) / unit * unit;
+        Ok(ScalarValue::TimestampMicrosecond(
+            Some(rounded.saturating_add(EPOCH_MICROS)),
+            None,
+        ))
+    })
+}
+
+fn civil(micros: i64) -> Result<DateTime> {
+    let time = date(1970, 1, 1)
+        .at(0, 0, 0, 0)
+        .checked_add(SignedDuration::from_micros(micros));
+    time.map_err(|_| exec_datafusion_err!("age takes the years up to 9999"))
+}
+
+fn interval(months: i64, days: i64, micros: i64) -> Result<ScalarValue> {
+    let fitted = || {
+        Some(IntervalMonthDayNano::new(
+            months.try_into().ok()?,
+            days.try_into().ok()?,
+            micros.checked_mul(1000)?,
+        ))
+    };
+    let fitted = fitted().ok_or_else(|| exec_datafusion_err!("an interval is out of range"))?;
+    Ok(ScalarValue::IntervalMonthDayNano(Some(fitted)))
+}

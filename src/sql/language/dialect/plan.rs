@@ -1,0 +1,335 @@
+//! Walks through a plan from its tables upwards, and corrects each expression after its operands.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::{DataType, FieldRef};
+use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
+use datafusion::common::{Column, DFSchema, Result};
+use datafusion::logical_expr::expr_rewriter::NamePreserver;
+use datafusion::logical_expr::{
+    Expr, ExprSchemable, LogicalPlan, LogicalPlanBuilder, Subquery, cast,
+};
+use datafusion::optimizer::AnalyzerRule;
+use datafusion::optimizer::analyzer::resolve_grouping_function::ResolveGroupingFunction;
+use datafusion::optimizer::analyzer::type_coercion::TypeCoercionRewriter;
+use klamm_sql_data::Field;
+use klamm_sql_functions::shortened;
+use klamm_sql_read::Source;
+
+use super::kind::Kind;
+use super::operands::{Operand, alike, sortable, unify_all};
+use super::{calls, casts, operators};
+use crate::Sources;
+
+pub fn correct(plan: LogicalPlan, sources: &Sources) -> Result<LogicalPlan> {
+    if let LogicalPlan::Explain(_) | LogicalPlan::Analyze(_) = plan {
+        return Ok(plan
+            .map_children(|query| correct(query, sources).map(Transformed::yes))?
+            .data);
+    }
+    let mut fields = HashMap::new();
+    sources
+        .values()
+        .flat_map(Source::columns)
+        .for_each(|mut column| add_field(&mut column, &mut fields));
+    // It finds the arguments of `grouping` among the expressions of `GROUP BY`, as long as both are unchanged.
+    let plan = ResolveGroupingFunction::new().analyze(plan, &Default::default())?;
+    let top = Scope {
+        sources,
+        fields: &fields,
+        schema: DFSchema::empty(),
+        kinds: HashMap::new(),
+        outer: None,
+    };
+    Ok(top.correct_query(plan)?.0)
+}
+
+fn add_field(field: &mut Field, fields: &mut HashMap<String, Kind>) {
+    let inner = field
+        .kind
+        .inner_struct()
+        .into_iter()
+        .flat_map(|inner| &mut inner.fields);
+    for inner in inner {
+        fields.extend(Kind::of_field(inner).map(|kind| (inner.name.clone(), kind)));
+        add_field(inner, fields);
+    }
+}
+
+/// The columns that a node's expressions can read.
+struct Scope<'a> {
+    sources: &'a Sources,
+    /// The kinds of the fields within the sources' structs, by their names.
+    fields: &'a HashMap<String, Kind>,
+    schema: DFSchema,
+    kinds: HashMap<Column, Kind>,
+    /// The scope of the query around a subquery.
+    outer: Option<&'a Scope<'a>>,
+}
+
+impl Scope<'_> {
+    /// Corrects a query within this scope. Also returns the kinds of its columns.
+    fn correct_query(&self, node: LogicalPlan) -> Result<(LogicalPlan, Vec<Kind>)> {
+        let mut scope = Scope {
+            schema: DFSchema::empty(),
+            kinds: HashMap::new(),
+            outer: Some(self),
+            ..*self
+        };
+        let mut of_inputs = Vec::new();
+        let node = node.map_children(|input| {
+            // A lateral subquery reads the input before it.
+            let around = if let LogicalPlan::Subquery(_) = input {
+                &scope
+            } else {
+                self
+            };
+            let (input, kinds) = around.correct_query(input)?;
+            scope.schema.merge(input.schema());
+            scope.kinds.extend(
+                input
+                    .schema()
+                    .columns()
+                    .into_iter()
+                    .zip(kinds.iter().copied()),
+            );
+            of_inputs.push(kinds);
+            Ok(Transformed::yes(input))
+        })?;
+        let (node, computed) = scope.correct_expressions(node.data)?;
+        let kinds = scope.kinds_of_columns(&node, &of_inputs, computed);
+        Ok((node, kinds))
+    }
+
+    /// Also returns the kind of each expression.
+    fn correct_expressions(&self, node: LogicalPlan) -> Result<(LogicalPlan, Vec<Kind>)> {
+        let (names, is_sort, mut kinds) = (
+            NamePreserver::new(&node),
+            matches!(node, LogicalPlan::Sort(_)),
+            Vec::new(),
+        );
+        let mut correct = |expr: Expr| {
+            let name = names.save(&expr);
+            let mut corrected = self.correct_tree(expr)?;
+            kinds.push(corrected.kind);
+            if is_sort {
+                sortable(&mut corrected);
+            }
+            Ok(Transformed::yes(name.restore(corrected.expr)))
+        };
+        let node = node.map_expressions(|expr| match expr {
+            Expr::GroupingSet(_) => expr.map_children(&mut correct),
+            _ => correct(expr),
+        })?;
+        let node = match node.data {
+            LogicalPlan::Union(union) => TypeCoercionRewriter::coerce_union(union)?,
+            LogicalPlan::Values(rows) => LogicalPlanBuilder::values(rows.values)?.build()?,
+            LogicalPlan::Subquery(query) => LogicalPlan::Subquery(with_outer_columns(query)),
+            other => other.recompute_schema()?,
+        };
+        Ok((node, kinds))
+    }
+
+    fn kinds_of_columns(
+        &self,
+        node: &LogicalPlan,
+        of_inputs: &[Vec<Kind>],
+        computed: Vec<Kind>,
+    ) -> Vec<Kind> {
+        let (schema, mut by_name) = (node.schema(), HashMap::new());
+        let widest = |rows: &mut dyn Iterator<Item = &[Kind]>| {
+            let mut kinds = vec![Kind::Other; schema.fields().len()];
+            rows.for_each(|row| {
+                kinds
+                    .iter_mut()
+                    .zip(row)
+                    .for_each(|(widest, kind)| *widest = (*widest).max(*kind))
+            });
+            kinds
+        };
+        match node {
+            LogicalPlan::Projection(_) => return computed,
+            LogicalPlan::SubqueryAlias(_) | LogicalPlan::Union(_) => {
+                return widest(&mut of_inputs.iter().map(Vec::as_slice));
+            }
+            LogicalPlan::Values(_) => return widest(&mut computed.chunks(schema.fields().len())),
+            LogicalPlan::TableScan(scan) => {
+                let fields = self
+                    .sources
+                    .get(scan.table_name.table())
+                    .into_iter()
+                    .flat_map(Source::columns);
+                let column = |name: &str| Column::new(Some(scan.table_name.clone()), name);
+                by_name.extend(
+                    fields.filter_map(|field| Some((column(&field.name), Kind::of_field(&field)?))),
+                );
+            }
+            _ => {
+                let expressions = node.expressions();
+                let members = expressions.iter().flat_map(|expr| match expr {
+                    Expr::GroupingSet(_) => children(expr),
+                    _ => vec![expr],
+                });
+                let names = members.map(Expr::qualified_name);
+                let is_computed = matches!(
+                    node,
+                    LogicalPlan::Aggregate(_) | LogicalPlan::Window(_) | LogicalPlan::Distinct(_)
+                );
+                by_name.extend(
+                    names
+                        .map(|(table, name)| Column::new(table, name))
+                        .zip(computed)
+                        .filter(|_| is_computed),
+                );
+            }
+        }
+        let columns = schema.columns().into_iter().zip(schema.fields());
+        let kind = |(column, field): (Column, &FieldRef)| {
+            let known = by_name.get(&column).or(self.kinds.get(&column));
+            known.copied().unwrap_or(Kind::of_type(field.data_type()))
+        };
+        columns.map(kind).collect()
+    }
+
+    fn correct_tree(&self, expr: Expr) -> Result<Operand> {
+        // The kinds of the corrected expressions whose parents are still to come.
+        let mut kinds = Vec::new();
+        let expr = expr.transform_up(|expr| {
+            let operands = kinds.split_off(kinds.len() - children(&expr).len());
+            let (expr, kind) = self.correct_node(expr, operands)?;
+            kinds.push(kind);
+            Ok(Transformed::yes(expr))
+        })?;
+        Ok(self.operand(expr.data, kinds[0]))
+    }
+
+    fn correct_node(&self, mut expr: Expr, kinds: Vec<Kind>) -> Result<(Expr, Kind)> {
+        let known = self.look_up(&mut expr)?;
+        let data_type = self.type_of(&expr);
+        let (mut kinds, mut operands) = (kinds.into_iter(), Vec::new());
+        // Only the node itself stays in `expr`.
+        let mut node = expr
+            .map_children(|child| {
+                operands.push(self.operand(child, kinds.next().unwrap_or(Kind::Other)));
+                Ok(Transformed::yes(Expr::default()))
+            })?
+            .data;
+        let sources = match &node {
+            Expr::Case(_) => alike(&node, operands.len()).pop().unwrap_or_default(),
+            _ => (0..operands.len()).collect(),
+        };
+        let sources = Vec::from_iter(sources.into_iter().map(|index| operands[index].kind));
+        let mut kind = known
+            .or(self.kind_of_field(&node, &operands))
+            .unwrap_or_else(|| Kind::of(&node, &data_type, &sources));
+        unify_all(&node, &mut operands);
+        let replacement = match &mut node {
+            Expr::BinaryExpr(binary) => {
+                operators::correct(binary.op, &mut operands, &data_type, kind)
+            }
+            Expr::Negative(_) => operators::negate(&mut operands[0]),
+            Expr::Cast(_) => {
+                casts::correct(&mut operands[0], &data_type);
+                None
+            }
+            Expr::TryCast(_) => {
+                casts::correct_number(&mut operands[0], &data_type);
+                None
+            }
+            Expr::ScalarFunction(call) => {
+                calls::correct_function(call.name(), &mut operands, &data_type, kind)?
+            }
+            Expr::AggregateFunction(_) | Expr::WindowFunction(_) => {
+                kind = calls::correct_aggregate(&mut node, &mut operands, kind)?;
+                None
+            }
+            _ => None,
+        };
+        let mut operands = operands.into_iter().map(|operand| operand.expr);
+        let expr = match replacement {
+            Some(replacement) => replacement,
+            None => {
+                node.map_children(|_| Ok(Transformed::yes(operands.next().unwrap_or_default())))?
+                    .data
+            }
+        };
+        Ok(match expr {
+            Expr::Column(_) if kind == Kind::Total => (shortened().call(vec![expr]), Kind::Numeric),
+            // A rank is unsigned. Beside a signed integer, it would become a decimal.
+            Expr::Column(_) if data_type == DataType::UInt64 => (cast(expr, DataType::Int64), kind),
+            _ => (expr, kind),
+        })
+    }
+
+    /// The kind of a column or a subquery. A subquery is corrected, and a column of an outer query gets its corrected type.
+    fn look_up(&self, expr: &mut Expr) -> Result<Option<Kind>> {
+        let query = match expr {
+            Expr::Column(column) => return Ok(self.find(column).map(|(_, kind)| kind)),
+            Expr::OuterReferenceColumn(field, column) => {
+                let found = std::iter::successors(self.outer, |scope| scope.outer)
+                    .find_map(|scope| scope.find(column));
+                return Ok(found.map(|(corrected, kind)| {
+                    *field = corrected.clone();
+                    if kind == Kind::Total {
+                        Kind::Numeric
+                    } else {
+                        kind
+                    }
+                }));
+            }
+            Expr::ScalarSubquery(query) => query,
+            Expr::Exists(exists) => &mut exists.subquery,
+            Expr::InSubquery(test) => &mut test.subquery,
+            Expr::SetComparison(test) => &mut test.subquery,
+            _ => return Ok(None),
+        };
+        let (plan, kinds) = self.correct_query(LogicalPlan::clone(&query.subquery))?;
+        *query = with_outer_columns(query.with_plan(Arc::new(plan)));
+        Ok(kinds
+            .first()
+            .copied()
+            .filter(|_| matches!(expr, Expr::ScalarSubquery(_))))
+    }
+
+    fn find(&self, column: &Column) -> Option<(&FieldRef, Kind)> {
+        let (table, field) = self.schema.qualified_field_from_column(column).ok()?;
+        Some((field, *self.kinds.get(&Column::from((table, field)))?))
+    }
+
+    fn kind_of_field(&self, node: &Expr, operands: &[Operand]) -> Option<Kind> {
+        let is_field = matches!(node, Expr::ScalarFunction(call) if call.name() == "get_field");
+        self.fields
+            .get(operands.last().filter(|_| is_field)?.text()?)
+            .copied()
+    }
+
+    fn operand(&self, expr: Expr, kind: Kind) -> Operand {
+        Operand {
+            data_type: self.type_of(&expr),
+            expr,
+            kind,
+        }
+    }
+
+    /// The analyzer reports an expression without a type later.
+    fn type_of(&self, expr: &Expr) -> DataType {
+        expr.get_type(&self.schema).unwrap_or(DataType::Null)
+    }
+}
+
+fn children(expr: &Expr) -> Vec<&Expr> {
+    let mut children = Vec::new();
+    _ = expr.apply_children(|child| {
+        children.push(child);
+        Ok(TreeNodeRecursion::Continue)
+    });
+    children
+}
+
+fn with_outer_columns(query: Subquery) -> Subquery {
+    Subquery {
+        outer_ref_columns: query.subquery.all_out_ref_exprs(),
+        ..query
+    }
+}

@@ -1,0 +1,120 @@
+//! [`RepeatableView`]: lets the queries of a transaction see the same records.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Mutex;
+
+use anyhow::{Result, ensure};
+use klamm_client::Isolation;
+use klamm_model::{TopicId, lock};
+use klamm_protocol::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};
+use tokio::sync::OnceCell;
+
+use super::{Cluster, Inputs, Slice, Snapshots};
+
+/// A query can't see what its transaction has seen, or would have seen at its first query.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "{0} has changed since the transaction began, and its earlier rows are gone: run the transaction again"
+)]
+pub struct Changed(String);
+
+/// The committed offsets of a topic's partitions. `None` for a partition that was unavailable.
+type Extents = BTreeMap<i32, Option<Range<i64>>>;
+
+/// Fixes the offsets of all topics at its first query.
+///
+/// That isn't enough for the latest value of each key, since compaction may remove a value as soon as it has been replaced. So such
+/// a table is read as it is at its first use, and can be read again only while it is unchanged.
+#[derive(Default)]
+pub struct RepeatableView {
+    topics: OnceCell<BTreeMap<String, (TopicId, Extents)>>,
+    tables: Mutex<Snapshots>,
+}
+
+impl RepeatableView {
+    /// Takes the later records out of a query's inputs.
+    pub async fn restrict(&self, cluster: &Cluster, inputs: &mut Inputs) -> Result<()> {
+        let topics = self
+            .topics
+            .get_or_try_init(|| extents_of_all(cluster))
+            .await?;
+        for source in inputs.sources.values().filter(|source| !source.is_latest) {
+            let (name, none) = (&source.topic, Extents::new());
+            let (id, extents) = topics
+                .get(name)
+                .map_or((source.topic_id, &none), |(id, extents)| (*id, extents));
+            let restrict = |slice: &Slice| {
+                let earlier = extents
+                    .get(&slice.partition)
+                    .cloned()
+                    .unwrap_or(Some(0..0))?;
+                let is_whole = earlier.is_empty()
+                    || (slice.offsets.start <= earlier.start && earlier.end <= slice.offsets.end);
+                is_whole.then_some(Slice {
+                    offsets: earlier,
+                    ..*slice
+                })
+            };
+            let slices = inputs.snapshots[name]
+                .iter()
+                .map(restrict)
+                .collect::<Option<_>>();
+            let slices = slices
+                .filter(|_| id == source.topic_id)
+                .ok_or_else(|| Changed(name.clone()))?;
+            inputs.snapshots.insert(name.clone(), slices);
+        }
+        Ok(())
+    }
+
+    /// For a query that is about to run. Fails if it reads a table that has changed since an earlier query read it.
+    pub fn note_tables(&self, inputs: &Inputs) -> Result<()> {
+        for source in inputs.sources.values().filter(|source| source.is_latest) {
+            let (mut tables, current) = (lock(&self.tables), &inputs.snapshots[&source.topic]);
+            let first = tables
+                .entry(source.topic.clone())
+                .or_insert_with(|| current.clone());
+            ensure!(first == current, Changed(source.topic.clone()));
+        }
+        Ok(())
+    }
+}
+
+/// With two requests to each broker.
+async fn extents_of_all(cluster: &Cluster) -> Result<BTreeMap<String, (TopicId, Extents)>> {
+    let admin = cluster
+        .client
+        .admin()
+        .with_isolation(Isolation::ReadCommitted);
+    let topics = admin.newest_topics().await?;
+    let partitions = topics.iter().flat_map(|topic| {
+        topic
+            .partitions
+            .iter()
+            .map(|partition| (topic.name.clone(), partition.index))
+    });
+    let find = |time| {
+        admin.find_online_offsets(
+            partitions
+                .clone()
+                .map(|partition| (partition, time))
+                .collect(),
+        )
+    };
+    let (ends, starts) = (find(LATEST_TIMESTAMP).await, find(EARLIEST_TIMESTAMP).await);
+    let mut all = BTreeMap::from_iter(
+        topics
+            .iter()
+            .map(|topic| (topic.name.to_string(), (topic.id, Extents::new()))),
+    );
+    for (partition, end) in &ends {
+        let start = starts.get(partition).and_then(|start| start.as_ref().ok());
+        let extent = start
+            .zip(end.as_ref().ok())
+            .map(|(start, end)| start.0..end.0);
+        all.entry(partition.0.to_string())
+            .and_modify(|(_, extents)| _ = extents.insert(partition.1, extent));
+    }
+    Ok(all)
+}
