@@ -96,3 +96,36 @@ fn a_resting_worker_wakes_up_to_close_a_window() {
     let _worker = server.worker("state");
     server.await_rows("SELECT c FROM closed", &["1"]);
 }
+
+#[test]
+#[ignore = "needs `cargo build -p klamm-sql`"]
+fn a_producers_outage_makes_no_record_late() {
+    let server = Server::start();
+    let start = Timestamp::now().0 / 1000 * 1000;
+    let counts = |topic| {
+        format!("SELECT tumble(n, '1s') AS start, count(*) AS c FROM {topic} GROUP BY start")
+    };
+    server.fill("t", &numbers([start]));
+    server.run(&format!(
+        "CREATE STREAM mixed WITH (partitions = 2) AS SELECT n FROM t;
+         CREATE TABLE direct WITH (grace = '0s') AS {};
+         CREATE STREAM clock WITH (grace = '5s', idle_timeout = '11s') AS {}",
+        counts("t"),
+        counts("t"),
+    ));
+    let _worker = server.worker("state");
+    server.await_rows("SELECT count(*) FROM mixed", &["1"]);
+    server.run(&format!(
+        "CREATE TABLE chained WITH (grace = '0s') AS {}",
+        counts("mixed")
+    ));
+    // So the outage is longer than the default timeout.
+    server.await_rows("SELECT c FROM clock", &["1"]);
+    server.await_status(json!({"name": "chained", "waits_for": "t"}));
+
+    server.send("t", &numbers([start + 1, start + 1000]));
+    for name in ["direct", "chained"] {
+        server.await_rows(&format!("SELECT c FROM {name} ORDER BY start"), &["2", "1"]);
+        server.await_status(json!({"name": name, "late": 0}));
+    }
+}

@@ -26,7 +26,12 @@ pub struct Chain {
     pub upstream: Upstream,
     /// The members of each query with a grace, and since when it has them.
     members: BTreeMap<String, (BTreeSet<String>, Instant)>,
+    /// Only for a reader that waits for records: the partitions of the chain's first inputs.
+    arrivals: Option<BTreeMap<(String, i32), Arrival>>,
 }
+
+/// A partition's end, and when it was last seen to move.
+type Arrival = (Offset, Option<Timestamp>);
 
 impl Catalog {
     /// What a new query has to know about those that write its input, if they are in this catalog.
@@ -84,6 +89,17 @@ impl Catalog {
             .collect()
     }
 
+    /// The topics that the source is made from, and that no query in this catalog writes.
+    pub(super) fn first_inputs(&self, source: &Source) -> BTreeSet<String> {
+        let chain = self.chain_of(source);
+        let inputs = chain
+            .iter()
+            .flat_map(|query| query.sources.values())
+            .chain([source]);
+        let first = inputs.filter(|input| self.writers_of(input.topic_id).next().is_none());
+        first.map(|input| input.topic.clone()).collect()
+    }
+
     /// Whether a query of the chain doesn't keep its input's partitions, perhaps because that has got more.
     async fn mixes_partitions(&self, source: &Source) -> Result<bool> {
         for writer in self.chain_of(source) {
@@ -103,12 +119,13 @@ impl Catalog {
 }
 
 impl Chain {
-    pub fn new(catalog: Catalog, source: Source) -> Chain {
+    pub fn new(catalog: Catalog, source: Source, reader: &Definition) -> Chain {
         Chain {
             catalog,
             source,
             upstream: Upstream::default(),
             members: BTreeMap::new(),
+            arrivals: reader.waits_for_records().then(BTreeMap::new),
         }
     }
 
@@ -128,8 +145,10 @@ impl Chain {
     }
 
     async fn confirm(&mut self) -> Result<()> {
-        let now = Timestamp::now();
         self.refresh().await?;
+        let Some(now) = self.time_of_inputs().await? else {
+            return Ok(());
+        };
         for writer in self.catalog.chain_of(&self.source) {
             for input in writer.sources.values() {
                 self.await_reading(&writer, &input.topic).await?;
@@ -145,6 +164,35 @@ impl Chain {
         self.upstream
             .confirm(now, ends.into_iter().map(|(_, end)| end).collect());
         Ok(())
+    }
+
+    /// The wall clock's time. For a reader that waits for records, it stands still while a partition of a first input does.
+    async fn time_of_inputs(&mut self) -> Result<Option<Timestamp>> {
+        let (now, mut ends) = (Timestamp::now(), Vec::new());
+        for topic in self
+            .catalog
+            .first_inputs(&self.source)
+            .into_iter()
+            .filter(|_| self.arrivals.is_some())
+        {
+            ends.extend(
+                self.ends(&topic)
+                    .await?
+                    .into_iter()
+                    .map(|(partition, end)| ((topic.clone(), partition), end)),
+            );
+        }
+        let Some(arrivals) = &mut self.arrivals else {
+            return Ok(Some(now));
+        };
+        let arrival = |(partition, end)| {
+            let known = arrivals.entry(partition).or_insert((end, None));
+            if known.0 != end {
+                *known = (end, Some(now));
+            }
+            known.1
+        };
+        Ok(ends.into_iter().map(arrival).min().flatten())
     }
 
     async fn refresh(&mut self) -> Result<()> {

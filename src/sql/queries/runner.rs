@@ -181,6 +181,7 @@ impl Runner {
             let chain = Chain::new(
                 Catalog::new(&self.catalog.cluster, &self.catalog.prefix),
                 source.clone(),
+                &self.query,
             );
             config = config.upstream(&source.topic, chain.upstream.clone());
             tasks.spawn(chain.follow());

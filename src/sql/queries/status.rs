@@ -1,9 +1,12 @@
 //! `SHOW QUERIES`.
 
+use std::collections::BTreeSet;
+
 use anyhow::Result;
 use klamm_inspect::queries::Query;
+use klamm_model::Timestamp;
 use klamm_sql_data::{Row, Type, Value};
-use klamm_sql_planner::Definition;
+use klamm_sql_planner::{DEFAULT_IDLE_TIMEOUT, Definition};
 
 use super::Catalog;
 
@@ -11,7 +14,7 @@ pub use klamm_inspect::queries::{ERROR_INTERVAL_MS, Report};
 
 impl Catalog {
     /// The columns of `SHOW QUERIES`.
-    pub const STATUS_COLUMNS: [(&str, Type); 9] = [
+    pub const STATUS_COLUMNS: [(&str, Type); 10] = [
         ("name", Type::Text),
         ("kind", Type::Text),
         ("state", Type::Text),
@@ -21,6 +24,7 @@ impl Catalog {
         ("in_future", Type::Bigint),
         ("dead_letters", Type::Bigint),
         ("error", Type::Text),
+        ("waits_for", Type::Text),
     ];
 
     /// A row with the [status columns](Self::STATUS_COLUMNS) for each query.
@@ -31,11 +35,11 @@ impl Catalog {
             rows.push(match query {
                 Ok(query) => self.status(query).await?,
                 Err(reason) => {
-                    let unknown = vec![Value::Null; Self::STATUS_COLUMNS.len() - 2];
+                    let unknown = vec![Value::Null; Self::STATUS_COLUMNS.len() - 3];
                     [
                         vec![Value::text(name.clone())],
                         unknown,
-                        vec![Value::text(reason.clone())],
+                        vec![Value::text(reason.clone()), Value::Null],
                     ]
                     .concat()
                 }
@@ -64,6 +68,30 @@ impl Catalog {
             Value::Integer(status.in_future as i64),
             Value::Integer(status.dead_letters as i64),
             status.error.map_or(Value::Null, Value::text),
+            self.awaited_partitions(definition)
+                .await
+                .map_or(Value::Null, Value::text),
         ])
+    }
+
+    /// The partitions without recent records, if those hold the query's windows open. A topic stands for all its partitions.
+    async fn awaited_partitions(&self, query: &Definition) -> Option<String> {
+        let sources = query.sources.values().filter(|_| query.waits_for_records());
+        let (admin, mut names) = (self.cluster.client.admin(), Vec::new());
+        let recently = Timestamp(Timestamp::now().0 - DEFAULT_IDLE_TIMEOUT.as_millis() as i64);
+        for topic in BTreeSet::from_iter(sources.flat_map(|source| self.first_inputs(source))) {
+            let firsts = admin.list_offsets(&topic, recently).await.ok()?;
+            let idle = BTreeSet::from_iter(
+                firsts
+                    .iter()
+                    .filter(|(_, first)| first.0 < 0)
+                    .map(|(partition, _)| partition),
+            );
+            match idle.len() == firsts.len() {
+                true => names.push(topic),
+                false => names.extend(idle.iter().map(|partition| format!("{topic}-{partition}"))),
+            }
+        }
+        (!names.is_empty()).then(|| names.join(", "))
     }
 }

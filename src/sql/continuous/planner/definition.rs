@@ -110,10 +110,20 @@ impl Definition {
         {
             config = config.idle_only_when_live(idle_timeout + grace);
         }
+        if self.waits_for_records() {
+            config = config.wait_for_idle_partitions();
+        }
         options
             .dead_letters
             .iter()
             .fold(config.idle_timeout(idle_timeout), Config::dead_letters)
+    }
+
+    /// Whether only records advance its event time, and never the wall clock.
+    pub fn waits_for_records(&self) -> bool {
+        self.options.grace.is_some()
+            && self.options.idle_timeout.is_none()
+            && self.dialect == Dialect::Current
     }
 
     /// For how long other queries hold back the rows of its inputs.
