@@ -8,6 +8,7 @@ use datafusion::arrow::datatypes::{DataType, FieldRef, Schema, SchemaRef};
 use datafusion::common::{DFSchema, Result};
 use datafusion::physical_expr::PhysicalExpr;
 use klamm_sql_data::cast;
+use klamm_sql_output::without_jargon;
 
 /// The index of each row that has failed, with the reason.
 pub type Failures = std::collections::BTreeMap<usize, String>;
@@ -64,7 +65,9 @@ impl Expression {
             Ok(values) if *values.data_type() == self.kind => Ok(values),
             Ok(values) => cast(&values, &self.kind),
             Err(error) if count == 1 => {
-                failures.entry(first).or_insert(error.message().into());
+                failures
+                    .entry(first)
+                    .or_insert_with(|| without_jargon(&error.message()));
                 Ok(new_null_array(&self.kind, 1))
             }
             Err(_) => {

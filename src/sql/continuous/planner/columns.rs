@@ -78,8 +78,14 @@ impl Selected {
             !is_reserved && self.fields.iter().all(|it| it.name != name),
             "the result would have two columns {name}: give this one another name with AS"
         );
-        let kind = Type::from_arrow(kind).with_context(|| {
-            format!("a result has no type for {name}, which is {kind}: cast it")
+        let kind = Type::from_arrow(kind).with_context(|| match kind {
+            DataType::Duration(_) | DataType::Interval(_) => {
+                format!(
+                    "a result can't hold the interval {name}: for its seconds, select \
+                     extract(epoch FROM …)"
+                )
+            }
+            _ => format!("a result has no type for {name}, which is {kind}: cast it"),
         })?;
         self.fields.push(Field::new(name, kind));
         self.values.push(value);

@@ -10,6 +10,7 @@ mod layout;
 mod over;
 mod panes;
 mod result;
+mod rewrites;
 mod subqueries;
 #[cfg(test)]
 mod tests;
@@ -18,7 +19,7 @@ mod trends;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, anyhow, bail, ensure};
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::common::{DFSchema, NullHandling, plan_err};
 use datafusion::execution::SessionState;
@@ -32,6 +33,7 @@ use klamm_sql_language::{
     session_of,
 };
 use klamm_sql_operators::{Check, Expression, Limits, Step, nullable};
+use klamm_sql_output::{explain, without_jargon};
 use klamm_sql_read::{Bounds, Schemas, Source};
 use klamm_sql_tables::TopicTable;
 use klamm_sql_topology::{
@@ -42,7 +44,6 @@ use klamm_streams::Topology;
 pub use definition::{DEFAULT_IDLE_TIMEOUT, Definition};
 pub use layout::Layout;
 
-const NOT_CONTINUOUS: &str = "it can't run continuously";
 /// With the limits of the tests, a few rows make an operator pause.
 const LIMITS: Limits = match cfg!(test) {
     true => Limits {
@@ -81,7 +82,7 @@ impl Plan {
         let plan = planner
             .plan(written)
             .and_then(|it| planner.add_result(it, select, options));
-        plan.context(NOT_CONTINUOUS)
+        plan.map_err(not_continuous)
     }
 
     /// The topology that runs the query and writes its results.
@@ -114,7 +115,7 @@ pub async fn local_query(
 ) -> Result<LocalQuery> {
     let (mut planner, written) =
         Planner::new(Kind::Table, select, sources, &Options::default()).await?;
-    let plan = planner.plan(written).context(NOT_CONTINUOUS)?;
+    let plan = planner.plan(written).map_err(not_continuous)?;
     LocalQuery::new(plan.dataflow(), nullable(plan.logical.schema()), schemas)
 }
 
@@ -167,6 +168,11 @@ impl<'a> Planner<'a> {
             node.apply_expressions(|it| it.apply(check_expression))
         })?;
         written = expand_sessions(written, |it| self.has_session_operator(it))?;
+        if self.dialect == Dialect::Current {
+            written = written
+                .transform_up_with_subqueries(rewrites::rewrite)?
+                .data;
+        }
         let logical = self.optimize(
             written
                 .transform_up_with_subqueries(over::limit_as_rank)?
@@ -263,7 +269,7 @@ impl<'a> Planner<'a> {
             }
             LogicalPlan::Limit(_) => bail!("LIMIT and OFFSET need ORDER BY, and constant numbers"),
             LogicalPlan::EmptyRelation(_) | LogicalPlan::Values(_) => {
-                bail!("each SELECT must read a topic")
+                bail!("each SELECT must read a topic, except for VALUES that are joined with one")
             }
             other => bail!("this isn't supported: {}", other.display()),
         })
@@ -414,6 +420,13 @@ impl<'a> Planner<'a> {
             .collect::<Result<_>>()
             .map(Step::Project)
     }
+}
+
+fn not_continuous(error: anyhow::Error) -> anyhow::Error {
+    anyhow!(
+        "it can't run continuously: {}",
+        without_jargon(&explain(error).to_string())
+    )
 }
 
 fn columns_of(schema: &DFSchema) -> impl Iterator<Item = Expr> + '_ {

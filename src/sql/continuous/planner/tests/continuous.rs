@@ -12,7 +12,14 @@ async fn what_cannot_run_continuously_is_refused_with_the_reason() {
     for (rest, reason) in [
         ("TABLE out AS SELECT n FROM t ORDER BY n", "ORDER BY"),
         ("TABLE out AS SELECT n FROM t LIMIT 1", "LIMIT"),
-        ("TABLE out AS SELECT sum(n) OVER () AS s FROM t", "OVER"),
+        (
+            "TABLE out AS SELECT last_value(n) OVER () AS s FROM t",
+            "OVER",
+        ),
+        (
+            "TABLE out AS SELECT max(_timestamp) - min(_timestamp) AS d FROM t",
+            "extract(epoch",
+        ),
         (
             "TABLE out AS SELECT n FROM t WHERE _timestamp > now()",
             "now()",

@@ -219,7 +219,7 @@ impl Random {
         let inner = self.0.u8(..depth);
         let input = self.query(inner);
         let order = self.pick(&["t", "t DESC", "t NULLS FIRST"]);
-        match self.0.u8(..18) {
+        match self.0.u8(..22) {
             0 => format!("SELECT * FROM ({input}) s WHERE {}", self.pick(&CONDITIONS)),
             1 => format!(
                 "SELECT DISTINCT upper(k) AS k, tumble(t, '1 hour') AS t, coalesce(n, 0) % 2 AS n, x FROM ({input}) s"
@@ -249,6 +249,23 @@ impl Random {
                 );
                 self.as_of(&input, &versions, &[">=", ">", "<=", "<"], "r.n")
             }
+            15 => format!(
+                "SELECT DISTINCT ON (k) k, t, n, x FROM ({input}) s ORDER BY k, {order}, n, x + 0"
+            ),
+            16 => {
+                let partition = self.pick(&["", "PARTITION BY k", "PARTITION BY k, n > 1"]);
+                format!(
+                    "SELECT k, t, n + count(*) OVER ({partition}) AS n, sum(x) OVER ({partition}) AS x FROM ({input}) s"
+                )
+            }
+            17 => format!(
+                "SELECT k, max(t) AS t, sum(n) - (SELECT sum(n) FROM ({input}) s) AS n, max(x) AS x FROM ({input}) s GROUP BY k"
+            ),
+            18 => format!(
+                "SELECT v.k, s.t, v.n, s.x FROM ({input}) s {} JOIN (VALUES ('x', 1), ('x', 2), (NULL, 3), ('y', NULL)) v (k, n) ON {}",
+                self.pick(&["INNER", "LEFT"]),
+                self.pick(&["s.k = v.k", "s.n < v.n", "s.k = v.k AND s.n = v.n"])
+            ),
             13 | 14 => {
                 let condition = self.pick(&SUBQUERIES).replace("OTHER", &self.query(0));
                 format!("SELECT * FROM ({input}) l WHERE {condition}")
