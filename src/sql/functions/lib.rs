@@ -17,5 +17,8 @@ pub use checked::{checked_function, checked_operator};
 pub use intervals::in_days;
 pub use postgres::*;
 pub use text::{JsonOperators, text_function, text_functions, texts};
-pub use time::{Target, instant_and_zone, is_utc, last_instant_of, time_functions};
+pub use time::{
+    Target, instant_and_zone, is_utc, last_instant_of, local_to_utc, time_functions, utc_to_local,
+    zone_named,
+};
 pub use windows::{MILLISECONDS, interval_micros, pane_of, time_of, window_functions, window_of};

@@ -18,17 +18,6 @@ const MICROS_PER_SECOND: i64 = 1_000_000;
 
 /// The functions that convert between instants and local times, and the checks of each [`Target`].
 pub fn time_functions() -> Vec<ScalarUDF> {
-    let shift = |name, by: fn(&TimeZone, Timestamp) -> Offset| {
-        let time = Type::Timestamp.to_arrow();
-        let function = Arc::new(move |arguments: &[ColumnarValue]| shifted(arguments, by));
-        create_udf(
-            name,
-            vec![time.clone(), DataType::Utf8],
-            time,
-            Volatility::Immutable,
-            function,
-        )
-    };
     let checks = [
         Target::Instant,
         Target::Local,
@@ -36,11 +25,32 @@ pub fn time_functions() -> Vec<ScalarUDF> {
         Target::Interval,
     ];
     let checks = checks.map(|it| Check(it, Signature::any(1, Volatility::Immutable)).into());
-    let shifts = [
-        shift("utc_to_local", TimeZone::to_offset),
-        shift("local_to_utc", |zone, time| -offset_of_local(zone, time)),
-    ];
-    shifts.into_iter().chain(checks).collect()
+    [utc_to_local(), local_to_utc()]
+        .into_iter()
+        .chain(checks)
+        .collect()
+}
+
+/// Takes an instant and a zone's name.
+pub fn utc_to_local() -> ScalarUDF {
+    shift("utc_to_local", TimeZone::to_offset)
+}
+
+/// Takes a local time and a zone's name.
+pub fn local_to_utc() -> ScalarUDF {
+    shift("local_to_utc", |zone, time| -offset_of_local(zone, time))
+}
+
+fn shift(name: &str, by: fn(&TimeZone, Timestamp) -> Offset) -> ScalarUDF {
+    let time = Type::Timestamp.to_arrow();
+    let function = Arc::new(move |arguments: &[ColumnarValue]| shifted(arguments, by));
+    create_udf(
+        name,
+        vec![time.clone(), DataType::Utf8],
+        time,
+        Volatility::Immutable,
+        function,
+    )
 }
 
 fn shifted(
@@ -117,8 +127,8 @@ pub fn is_utc(zone: &str) -> bool {
     .any(|it| it.eq_ignore_ascii_case(zone))
 }
 
-/// In PostgreSQL `+02:00` is west of Greenwich, and `CET` has no summer time. Elsewhere it is the opposite.
-fn zone_named(name: &str) -> Result<TimeZone> {
+/// Refuses offsets and abbreviations. In PostgreSQL `+02:00` is west of Greenwich, and `CET` has no summer time. Elsewhere it is the opposite.
+pub fn zone_named(name: &str) -> Result<TimeZone> {
     match name {
         _ if is_utc(name) => Ok(TimeZone::UTC),
         _ if name.contains('/') => TimeZone::get(name).map_err(|it| exec_datafusion_err!("{it}")),

@@ -21,7 +21,7 @@ mod wildcards;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::{Field, FieldRef};
+use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Schema};
 use datafusion::common::{Result, TableReference};
 use datafusion::datasource::TableProvider;
 use datafusion::execution::SessionStateBuilder;
@@ -80,8 +80,24 @@ impl Select {
             return Ok(BTreeSet::new());
         }
         let mut statement = self.spelled_as_in(sources);
-        self.dialect.correct_syntax(&mut statement, sources)?;
+        self.dialect
+            .correct_syntax(&mut statement, sources, self.zone.as_deref())?;
         Ok(time::local_times(&statement, sources))
+    }
+
+    /// The same for a result that has been planned. In a session with a zone, the type of an instant has that zone.
+    pub fn local_columns(&self, result: &Schema, sources: &Sources) -> Result<BTreeSet<String>> {
+        let is_local =
+            |field: &&FieldRef| matches!(field.data_type(), DataType::Timestamp(_, None));
+        match self.zone {
+            Some(_) => Ok(result
+                .fields()
+                .iter()
+                .filter(is_local)
+                .map(|field| field.name().clone())
+                .collect()),
+            None => self.local_times(sources),
+        }
     }
 
     /// The plan before any analysis, with a table for each source.
@@ -117,7 +133,12 @@ impl Select {
         }
         let mut plan = self
             .dialect
-            .plan(context, self.spelled_as_in(sources), sources)
+            .plan(
+                context,
+                self.spelled_as_in(sources),
+                sources,
+                self.zone.as_deref(),
+            )
             .await?;
         if self.dialect == Dialect::Current {
             plan = self.without_metadata_in_sets(plan)?;

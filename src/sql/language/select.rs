@@ -34,6 +34,8 @@ pub struct Select {
     pub uses: Uses,
     /// The rules by which the query is planned.
     pub dialect: Dialect,
+    /// The session's time zone, unless that is UTC. A stored query has none.
+    pub zone: Option<String>,
 }
 
 /// The topics and columns that a query names.
@@ -149,6 +151,7 @@ impl Select {
                 statement: statement.into(),
                 uses,
                 dialect: Dialect::Current,
+                zone: None,
             }),
         }
     }

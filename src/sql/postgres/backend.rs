@@ -229,6 +229,16 @@ impl Backend {
                 "{tag} can't be rolled back, so it can't run in a transaction: turn autocommit on"
             ))
         );
+        let has_expressions = matches!(
+            statement,
+            Statement::Create(_) | Statement::InsertSelect(_) | Statement::InsertValues(..)
+        );
+        ensure!(
+            !has_expressions || self.variables.zone().is_none(),
+            Code::NotSupported.with(format!(
+                "{tag} reads times in UTC: first SET TIME ZONE 'UTC'"
+            ))
+        );
         let (tag, notices) = match self.run(statement).await? {
             Answer::Written(count, messages) => (format!("{tag} 0 {count}"), messages),
             Answer::Done(messages) => (tag.into(), messages),
@@ -257,7 +267,9 @@ impl Backend {
             return CatalogQuery::new(syntax, &self.variables).map(Translated::OfCatalog);
         }
         dialect::translate(&mut syntax, &self.variables)?;
-        Select::new(&query.text, syntax).map(Translated::OfTopics)
+        let mut select = Select::new(&query.text, syntax)?;
+        select.zone = self.variables.zone().map(String::from);
+        Ok(Translated::OfTopics(select))
     }
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::{Result, bail};
+use klamm_sql_functions::zone_named;
 use klamm_sql_language::parse_duration;
 
 use super::errors::Code;
@@ -13,6 +14,8 @@ pub const SERVER_VERSION: &str = concat!("14.0 (Klamm ", env!("CARGO_PKG_VERSION
 pub const READ_ONLY: &str = "transaction_read_only";
 pub const ISOLATION: &str = "transaction_isolation";
 pub const REPEATABLE_READ: &str = "repeatable read";
+const TIME_ZONE: &str = "TimeZone";
+const UTC: &str = "UTC";
 const TIMEOUT: &str = "statement_timeout";
 
 enum Rule {
@@ -21,6 +24,7 @@ enum Rule {
     Boolean,
     Duration,
     Isolation,
+    Zone,
     /// It has no effect here.
     Anything,
 }
@@ -46,11 +50,7 @@ static ALL: [(&str, &str, Rule); 24] = [
     ("server_encoding", "UTF8", Rule::Fixed(&[])),
     ("server_version", SERVER_VERSION, Rule::Fixed(&[])),
     ("standard_conforming_strings", "on", Rule::Fixed(&["true"])),
-    (
-        "TimeZone",
-        "UTC",
-        Rule::Fixed(&["etcutc", "gmt", "0", "0000", "local"]),
-    ),
+    (TIME_ZONE, UTC, Rule::Zone),
     ("bytea_output", "hex", Rule::Fixed(&[])),
     ("client_min_messages", "notice", Rule::Anything),
     (
@@ -123,7 +123,7 @@ impl Variables {
         // The JDBC driver always sends its machine's zone. The server ignores it, and reports UTC.
         for (name, value) in startup
             .iter()
-            .filter(|(name, _)| find(name).is_ok() && *name != "TimeZone")
+            .filter(|(name, _)| find(name).is_ok() && *name != TIME_ZONE)
         {
             variables.set(name, Some(value), false)?;
         }
@@ -155,6 +155,7 @@ impl Variables {
             text.to_lowercase()
                 .replace(|it: char| !it.is_alphanumeric(), "")
         };
+        let zone;
         let value = match (rule, &*simplified(value)) {
             (Rule::Fixed(others), it) if it == simplified(default) || others.contains(&it) => {
                 default
@@ -171,6 +172,11 @@ impl Variables {
                 Code::NotSupported
                     .with("the isolation levels are READ COMMITTED and REPEATABLE READ")
             ),
+            (Rule::Zone, "utc" | "etcutc" | "gmt" | "0" | "0000" | "local") => UTC,
+            (Rule::Zone, _) => {
+                zone = zone_named(value)?;
+                zone.iana_name().unwrap_or(UTC)
+            }
             (Rule::Duration, _) => duration(value).map(|_| value)?,
             (Rule::Anything, _) => value,
         };
@@ -190,6 +196,11 @@ impl Variables {
 
     pub fn end_transaction(&mut self) {
         self.local.clear();
+    }
+
+    /// `None` for UTC.
+    pub fn zone(&self) -> Option<&str> {
+        Some(self.get(TIME_ZONE).ok()?.1).filter(|zone| *zone != UTC)
     }
 
     pub fn timeout(&self) -> Option<Duration> {

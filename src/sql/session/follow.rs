@@ -59,7 +59,7 @@ pub async fn start(session: &Session, select: &Select, limit: Option<usize>) -> 
     )));
     let columns = Columns {
         schema: schema.clone(),
-        local_times: select.local_times(&sources)?,
+        local_times: select.local_columns(&schema, &sources)?,
     };
     let follower = Follower {
         backlog: if query.rows_change {

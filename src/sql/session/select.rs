@@ -77,7 +77,9 @@ impl<'a> Query<'a> {
             .execute_and_check(plan, state.config_options(), |_, _| ())?;
         Ok(Columns {
             schema: plan.schema().inner().clone(),
-            local_times: self.local_times()?,
+            local_times: self
+                .select
+                .local_columns(plan.schema().inner(), &self.inputs.sources)?,
         })
     }
 
@@ -108,7 +110,9 @@ impl<'a> Query<'a> {
         }
         let columns = Columns {
             schema: rest.schema(),
-            local_times: self.local_times()?,
+            local_times: self
+                .select
+                .local_columns(&rest.schema(), &self.inputs.sources)?,
         };
         Ok(Answer::Rows(Rows {
             skipped: scans.skipped.clone(),

@@ -65,13 +65,23 @@ def check_nested_values_and_local_times(db):
     same(db.execute(query, ["2026-01-31 13:00:00+05"]).fetchall(), [(9,)])
 
 
+def check_a_time_zone_changes_no_instant(db):
+    db.execute("SET TIME ZONE 'Asia/Tokyo'")
+    for mark in ["%t", "%b"]:
+        query = f"SELECT placed, extract(hour FROM placed), placed::timestamp FROM orders WHERE placed = {mark}"
+        same(db.execute(query, [NOON]).fetchall(), [(NOON, 21, datetime(2026, 1, 31, 21))])
+    db.commit()
+    db.autocommit = True
+    fails("0A000", db.execute, "CREATE STREAM days AS SELECT placed::date AS day FROM orders")
+
+
 def check_errors_have_codes_and_leave_the_connection_usable(db):
     for sqlstate, query in [
         ("42601", "SELEC 1"),
         ("42P01", "SELECT * FROM nothing"),
         ("42703", "SELECT nothing FROM orders"),
         ("22012", "SELECT id / 0 FROM orders"),
-        ("0A000", "SET TIME ZONE 'Europe/Oslo'"),
+        ("22000", "SET TIME ZONE 'Europe/Nowhere'"),
         ("0A000", "BEGIN ISOLATION LEVEL SERIALIZABLE"),
         ("25001", "CREATE STREAM s AS SELECT id FROM orders"),
         ("25006", "BEGIN READ ONLY; CREATE STREAM s AS SELECT id FROM orders"),

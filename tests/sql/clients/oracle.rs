@@ -26,13 +26,28 @@ fn random_queries_get_the_answers_of_postgresql() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL, and `cargo build -p klamm-sql`"]
+fn random_queries_get_the_answers_of_postgresql_in_a_time_zone() {
+    compare(&["--steps", "300", "--zone", "America/New_York"]);
+}
+
+#[test]
 #[ignore = "needs PostgreSQL, and `cargo build -p klamm-sql`; takes KLAMM_CHAOS_SECONDS"]
 fn a_long_search_finds_no_other_answer() {
-    let setting = |name, default: &str| env::var(name).unwrap_or(default.into());
-    compare(&[
-        "--seed",
-        &setting("KLAMM_SEED", "1"),
-        "--seconds",
-        &setting("KLAMM_CHAOS_SECONDS", "180"),
-    ]);
+    let setting =
+        |name, default| env::var(name).map_or(default, |value| value.parse::<u64>().unwrap());
+    let (seed, seconds) = (
+        setting("KLAMM_SEED", 1),
+        setting("KLAMM_CHAOS_SECONDS", 180),
+    );
+    for zone in ["UTC", "America/New_York"] {
+        compare(&[
+            "--seed",
+            &seed.to_string(),
+            "--seconds",
+            &(seconds / 2).to_string(),
+            "--zone",
+            zone,
+        ]);
+    }
 }

@@ -31,13 +31,17 @@ class Answer:
 
 class Server:
     def __init__(self, address):
-        self.address = address
+        self.address, self.zone = address, "UTC"
         self.connect()
 
     def connect(self):
         self.connection = pq.PGconn.connect(self.address.encode())
         assert self.connection.status == pq.ConnStatus.OK, self.connection.error_message
-        self.run("SET timezone = 'UTC'; SET statement_timeout = 20000")
+        self.run(f"SET timezone = '{self.zone}'; SET statement_timeout = 20000")
+
+    def set_zone(self, zone):
+        self.zone = zone
+        self.connect()
 
     def ask(self, query):
         result = self.connection.exec_(query.encode())
@@ -82,7 +86,7 @@ def length_of(interval):
 def likeness(expected, found, kind, found_kind):
     if expected is None or found is None:
         return Likeness.IDENTICAL if expected == found else Likeness.DIFFERENT
-    if "timestamp" in kind:
+    if "timestamp" in kind and kind != found_kind:
         expected, found = expected.replace("+00", ""), found.replace("+00", "")
     if expected == found:
         return Likeness.IDENTICAL

@@ -34,7 +34,7 @@ GROUPS = {"N": ["int4", "int8", "numeric", "float8"], "TIME": ["date", "timestam
 NARROWER = {"int8": ["int4"], "numeric": ["int4", "int8"], "float8": ["int4", "int8", "numeric"], "timestamptz": ["date"]}
 LENGTH_MAX = 200
 # Where PostgreSQL fails, Klamm may give the right value: its types are wider, and it rounds a tiny double to 0.
-NARROW_TYPES = re.compile(r"^(integer|smallint|timestamp|date) out of range|out of range: underflow|^cannot accumulate")
+NARROW_TYPES = re.compile(r"^(integer|smallint|timestamp|date) out of range|out of range: underflow|^cannot accumulate|out of range: 0-")
 # With an extreme count these take a gigabyte, or overflow in PostgreSQL.
 GROWING = re.compile(r"^(repeat|[lr]pad|right)\(")
 # The differences that are kept on purpose: a form that matches isn't tried with values that match.
@@ -75,7 +75,9 @@ class Checker:
         self.postgres, self.klamm, self.random = postgres, klamm, random
         self.columns, self.literals, self.compounds = (defaultdict(list) for _ in range(3))
         self.counts, self.faults, self.refusals = Counter(), defaultdict(list), defaultdict(list)
-        self.catalog = list(forms.from_catalog(postgres, klamm))
+        self.forms = [forms.SYNTAX, list(forms.from_catalog(postgres, klamm))]
+        if klamm.zone != "UTC":
+            self.forms += [[form for form in group if re.search("TIME|time|date|ANY}", form)] for group in self.forms * 2]
         for column in values.columns():
             self.check_expression("a column", column, [], self.columns)
         for kind in VALUES:
@@ -85,13 +87,15 @@ class Checker:
     def step(self):
         if self.random.random() < 0.2:
             return self.check_query(self.random.choice(forms.QUERIES))
-        form = forms.choose(self.random.choice(self.random.choice([forms.SYNTAX, self.catalog])), self.random)
+        form = forms.choose(self.random.choice(self.random.choice(self.forms)), self.random)
         array = self.random.choice(["_int8", "_text"])
         drawn, operands = {"T": self.random.choice(list(VALUES)), "A": array, "ITEM": array[1:]}, []
 
         def fill(hole):
             operands.append(self.operand(drawn.get(hole[1]) or self.random.choice(GROUPS.get(hole[1], [hole[1]]))))
-            return operands[-1].sql
+            # Beside a list, PostgreSQL would take an item without a type for another list.
+            is_bare = hole[1] == "ITEM" and re.fullmatch("NULL|'[^']*'", operands[-1].sql)
+            return f"{operands[-1].sql}::{values.name_of(drawn['ITEM'])}" if is_bare else operands[-1].sql
 
         sql = re.sub(r"\{(\w+)\}", fill, form)
         return self.check_expression(form, f"({sql})", operands, self.compounds)
@@ -200,7 +204,8 @@ class Checker:
         found = self.klamm.ask(query)
         if found.error:
             return self.refuse(form, query, found.error)
-        if "other" in found.types and "array_agg" in form:
+        # A list of lists is JSON, and the instants in a list are printed in UTC.
+        if "array_agg" in form and ("other" in found.types or ("_timestamptz" in found.types and self.klamm.zone != "UTC")):
             return
         if pair := unmatched_row(expected, found):
             return self.report(form, query, f"the row {pair[0]}, but Klamm has {pair[1]}")
@@ -247,11 +252,14 @@ def main():
     parser.add_argument("--seed", type=int, default=0)
     parser.add_argument("--steps", type=int, default=1500)
     parser.add_argument("--seconds", type=int, default=0, help="go on for at least this long")
+    parser.add_argument("--zone", default="UTC", help="the time zone of both sessions")
     parser.add_argument("--refusals", action="store_true", help="also show an example of each refused form")
     options = parser.parse_args()
     Server(options.postgres).run("CREATE DATABASE oracle TEMPLATE template0 LC_COLLATE 'C' LC_CTYPE 'C.UTF-8'")
     postgres, klamm, random = Server(f"{options.postgres} dbname=oracle"), Server(options.klamm), Random(options.seed)
     load(postgres, klamm, random)
+    for server in (postgres, klamm):
+        server.set_zone(options.zone)
     checker, steps, end = Checker(postgres, klamm, random), 0, time.monotonic() + options.seconds
     while steps < options.steps or time.monotonic() < end:
         checker.step()

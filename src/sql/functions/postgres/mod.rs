@@ -11,8 +11,8 @@ use datafusion::logical_expr::ScalarUDF;
 
 pub use casts::{AS_DECIMAL, AS_FLOAT, as_bytes, as_items, as_json, as_text, in_digits};
 pub use numbers::{Precision, arithmetic, as_numeric, comparable, math, rounding, shortened};
-pub use patterns::{across_lines, regexp_match, replacement, strftime_pattern};
-pub use times::{INTERVAL, as_interval, scale_interval};
+pub use patterns::{across_lines, padded_length, regexp_match, replacement, strftime_pattern};
+pub use times::{INTERVAL, add_in_zone, as_interval, scale_interval, with_zone};
 
 /// The functions that a query, or a correction of its syntax, calls by name.
 pub fn postgres_functions() -> Vec<ScalarUDF> {

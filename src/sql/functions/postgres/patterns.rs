@@ -1,9 +1,10 @@
-//! Translates the patterns of `LIKE`, of regular expressions and of times.
+//! Prepares the arguments of functions on text, most of them patterns.
 
 use std::sync::Arc;
 
 use datafusion::arrow::array::{ListBuilder, StringBuilder};
-use datafusion::arrow::datatypes::DataType::{self, Utf8};
+use datafusion::arrow::datatypes::DataType::{self, Int64, Utf8};
+use datafusion::arrow::datatypes::Int64Type;
 use datafusion::common::{exec_datafusion_err, exec_err};
 use datafusion::logical_expr::ScalarUDF;
 use regex::Regex;
@@ -21,6 +22,9 @@ pub fn like_escape() -> ScalarUDF {
         };
         while let Some(letter) = letters.next() {
             match letter {
+                _ if Some(letter) == escape && letters.as_str().is_empty() => {
+                    return exec_err!("a pattern can't end with its escape character");
+                }
                 _ if Some(letter) == escape => {
                     pattern.extend(['\\'].into_iter().chain(letters.next()))
                 }
@@ -104,5 +108,16 @@ pub fn strftime_pattern() -> ScalarUDF {
     by_row("strftime_pattern", &[Utf8], Utf8, |row| match row.text(0) {
         pattern if pattern.contains('%') => Ok(pattern.to_owned()),
         pattern => exec_err!("a pattern such as '{pattern}' must be a constant"),
+    })
+}
+
+/// For `lpad` and `rpad`, which would panic on a negative or huge length.
+pub fn padded_length() -> ScalarUDF {
+    const LENGTH_MAX: i64 = 1 << 24;
+    by_row("padded_length", &[Int64], Int64, |row| {
+        match row.get::<Int64Type>(0) {
+            length @ ..=LENGTH_MAX => Ok(length.max(0)),
+            _ => exec_err!("a text can be padded to at most {LENGTH_MAX} characters"),
+        }
     })
 }

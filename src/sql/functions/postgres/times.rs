@@ -1,5 +1,8 @@
 //! Arithmetic on intervals and timestamps.
 
+use std::sync::Arc;
+
+use datafusion::arrow::array::AsArray;
 use datafusion::arrow::datatypes::DataType::{self, Duration, Float64, Int64};
 use datafusion::arrow::datatypes::{
     DurationMicrosecondType, Float64Type, Int64Type, IntervalMonthDayNano,
@@ -8,11 +11,13 @@ use datafusion::arrow::datatypes::{
 use datafusion::arrow::error::ArrowError;
 use datafusion::common::{Result, ScalarValue, exec_datafusion_err};
 use datafusion::logical_expr::{Operator, ScalarUDF};
-use jiff::SignedDuration;
 use jiff::civil::{DateTime, date};
+use jiff::tz::TimeZone;
+use jiff::{SignedDuration, Span, Timestamp};
 use klamm_sql_data::{MICROS_PER_DAY, Type};
 
 use super::kernel::{by_column, by_row};
+use crate::zone_named;
 
 /// The type of `INTERVAL`. A difference of timestamps has another type, a duration.
 pub const INTERVAL: DataType = DataType::Interval(IntervalUnit::MonthDayNano);
@@ -117,6 +122,65 @@ pub fn round_time() -> ScalarUDF {
         let rounded = micros.saturating_add(micros.signum() * (unit / 2)) / unit * unit;
         Ok(ScalarValue::TimestampMicrosecond(
             Some(rounded.saturating_add(EPOCH_MICROS)),
+            None,
+        ))
+    })
+}
+
+/// Gives instants a zone in their type, which changes how they are printed.
+pub fn with_zone(zone: &str) -> ScalarUDF {
+    let labelled = DataType::Timestamp(TimeUnit::Microsecond, Some(zone.into()));
+    by_column(
+        "with_zone",
+        &[Type::Timestamp.to_arrow()],
+        labelled.clone(),
+        move |arguments| {
+            Ok(Arc::new(
+                arguments[0]
+                    .as_primitive::<TimestampMicrosecondType>()
+                    .clone()
+                    .with_data_type(labelled.clone()),
+            ))
+        },
+    )
+}
+
+/// Adds an interval to an instant, or subtracts it. Months and days keep the zone's time of day.
+pub fn add_in_zone(operator: Operator, zone: &str) -> ScalarUDF {
+    let (name, sign) = if operator == Operator::Minus {
+        ("subtract_in_zone", -1)
+    } else {
+        ("add_in_zone", 1)
+    };
+    let (time, zone) = (
+        Type::Timestamp.to_arrow(),
+        zone_named(zone).unwrap_or(TimeZone::UTC),
+    );
+    by_row(name, &[time.clone(), INTERVAL], time, move |row| {
+        let (mut micros, span) = (
+            row.get::<TimestampMicrosecondType>(0),
+            row.get::<IntervalMonthDayNanoType>(1),
+        );
+        let steps = [
+            Span::new().try_months(sign * i64::from(span.months)),
+            Span::new().try_days(sign * i64::from(span.days)),
+        ];
+        for step in steps
+            .into_iter()
+            .filter(|step| !step.as_ref().is_ok_and(|step| step.is_zero()))
+        {
+            let moved = || {
+                let local = zone
+                    .to_datetime(Timestamp::from_microsecond(micros)?)
+                    .checked_add(step?)?;
+                zone.to_ambiguous_timestamp(local).later()
+            };
+            micros = moved()
+                .map_err(|_| exec_datafusion_err!("a timestamp is out of range"))?
+                .as_microsecond();
+        }
+        Ok(ScalarValue::TimestampMicrosecond(
+            Some(micros.saturating_add(sign * (span.nanoseconds / 1000))),
             None,
         ))
     })

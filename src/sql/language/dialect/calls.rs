@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType::{self, Decimal128, Float64};
-use datafusion::common::{Result, plan_err};
+use datafusion::common::{Result, ScalarValue, plan_err};
 use datafusion::functions::expr_fn::regexp_like;
 use datafusion::logical_expr::{Expr, lit, when};
 use klamm_sql_data::{DECIMAL_DIGITS_MAX, Type};
 use klamm_sql_functions::{
     AS_DECIMAL, AS_FLOAT, INTERVAL, Precision, across_lines, as_bytes, as_text, exact_function,
-    in_days, math, regexp_match, replacement, rounding, strftime_pattern,
+    in_days, math, padded_length, regexp_match, replacement, rounding, strftime_pattern,
 };
 
 use super::casts::{to_decimal, to_text};
@@ -62,9 +62,9 @@ pub fn correct_function(
                 }
             }
         }
-        // DataFusion's panic on a negative length.
-        ("lpad" | "rpad", [_, length, ..]) => {
-            length.expr = when(length.expr.clone().lt(lit(0)), lit(0)).otherwise(length.take())?
+        ("lpad" | "rpad", [_, length, ..]) => length.pass_to(padded_length()),
+        ("to_char", [_, pattern]) if pattern.text() == Some("") => {
+            return Ok(Some(lit(ScalarValue::Utf8(None))));
         }
         ("encode", [bytes, _]) if bytes.text().is_some() => bytes.pass_to(as_bytes()),
         ("overlay", [text, ..]) if text.data_type.is_binary() => {
@@ -103,7 +103,17 @@ pub fn correct_function(
 /// Changes an aggregate or a window function, and its operands. Returns the kind of its result.
 pub fn correct_aggregate(call: &mut Expr, operands: &mut [Operand], kind: Kind) -> Result<Kind> {
     let (name, is_distinct) = match &*call {
-        Expr::AggregateFunction(call) => (call.func.name().to_owned(), call.params.distinct),
+        Expr::AggregateFunction(call) => {
+            // Otherwise the order must stay the same expression as the argument.
+            let is_free = !call.params.distinct && !call.func.supports_within_group_clause();
+            operands
+                .iter_mut()
+                .rev()
+                .take(call.params.order_by.len())
+                .filter(|_| is_free)
+                .for_each(sortable);
+            (call.func.name().to_owned(), call.params.distinct)
+        }
         Expr::WindowFunction(call) => {
             let keys = call.params.partition_by.len() + call.params.order_by.len();
             operands

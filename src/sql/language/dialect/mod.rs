@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | Before planning | `precedence`, `rows`, `syntax`, `names` | What DataFusion would misread or refuse |
 //! | While planning | `planner` | Operators for which DataFusion has no type |
-//! | After planning | `plan`, with `calls`, `casts`, `operands` and `operators` | Each expression, by its operands' [`kind::Kind`] |
+//! | After planning | `plan`, with `calls`, `casts`, `operands`, `operators` and `zone` | Each expression, by its operands' [`kind::Kind`] |
 //!
 //! The rules of release 0.4.0, in `crate::time` and `crate::decimals`, apply as well.
 
@@ -19,6 +19,7 @@ mod planner;
 mod precedence;
 mod rows;
 mod syntax;
+mod zone;
 
 use std::sync::Arc;
 
@@ -76,15 +77,17 @@ impl Dialect {
         }
     }
 
-    /// Plans a statement whose tables the context has. Refuses any statement that does more than read.
+    /// Plans a statement whose tables the context has. Refuses any statement that does more than read. `zone` is the session's
+    /// time zone, unless that is UTC.
     pub async fn plan(
         self,
         context: &SessionContext,
         mut statement: ast::Statement,
         sources: &Sources,
+        zone: Option<&str>,
     ) -> Result<LogicalPlan> {
         self.install(context)?;
-        self.correct_syntax(&mut statement, sources)?;
+        self.correct_syntax(&mut statement, sources, zone)?;
         let statement = datafusion::sql::parser::Statement::Statement(statement.into());
         let plan = context.state().statement_to_plan(statement).await?;
         let queries_only = SQLOptions::new()
@@ -93,7 +96,7 @@ impl Dialect {
             .with_allow_statements(false);
         queries_only.verify_plan(&plan)?;
         match self {
-            Dialect::Current => plan::correct(plan, sources),
+            Dialect::Current => plan::correct(plan, sources, zone.map(zone::Zone)),
             Dialect::First | Dialect::Second => Ok(plan),
         }
     }
@@ -102,6 +105,7 @@ impl Dialect {
         self,
         statement: &mut ast::Statement,
         sources: &Sources,
+        zone: Option<&str>,
     ) -> Result<()> {
         if self == Dialect::Current {
             precedence::correct(statement);
@@ -110,7 +114,7 @@ impl Dialect {
         }
         match self {
             Dialect::First => Ok(()),
-            Dialect::Second | Dialect::Current => time::rewrite(statement, sources),
+            Dialect::Second | Dialect::Current => time::rewrite(statement, sources, zone.is_none()),
         }
     }
 

@@ -8,7 +8,7 @@ use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::common::{Column, DFSchema, Result};
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::{
-    Expr, ExprSchemable, LogicalPlan, LogicalPlanBuilder, Subquery, cast,
+    Distinct, Expr, ExprSchemable, LogicalPlan, LogicalPlanBuilder, Subquery, cast,
 };
 use datafusion::optimizer::AnalyzerRule;
 use datafusion::optimizer::analyzer::resolve_grouping_function::ResolveGroupingFunction;
@@ -19,13 +19,18 @@ use klamm_sql_read::Source;
 
 use super::kind::Kind;
 use super::operands::{Operand, alike, sortable, unify_all};
+use super::zone::{Zone, check_unmixed};
 use super::{calls, casts, operators};
 use crate::Sources;
 
-pub fn correct(plan: LogicalPlan, sources: &Sources) -> Result<LogicalPlan> {
+pub fn correct(
+    plan: LogicalPlan,
+    sources: &Sources,
+    zone: Option<Zone<'_>>,
+) -> Result<LogicalPlan> {
     if let LogicalPlan::Explain(_) | LogicalPlan::Analyze(_) = plan {
         return Ok(plan
-            .map_children(|query| correct(query, sources).map(Transformed::yes))?
+            .map_children(|query| correct(query, sources, zone).map(Transformed::yes))?
             .data);
     }
     let mut fields = HashMap::new();
@@ -38,11 +43,28 @@ pub fn correct(plan: LogicalPlan, sources: &Sources) -> Result<LogicalPlan> {
     let top = Scope {
         sources,
         fields: &fields,
+        zone,
         schema: DFSchema::empty(),
         kinds: HashMap::new(),
         outer: None,
     };
-    Ok(top.correct_query(plan)?.0)
+    let (plan, kinds) = top.correct_query(plan)?;
+    let Some(zone) = zone else { return Ok(plan) };
+    let columns = plan
+        .schema()
+        .iter()
+        .zip(kinds)
+        .map(|((table, field), kind)| {
+            let mut column = Operand {
+                expr: Expr::from((table, field)),
+                data_type: field.data_type().clone(),
+                kind,
+            };
+            zone.label(&mut column);
+            column.expr.alias_qualified(table.cloned(), field.name())
+        });
+    let columns = Vec::from_iter(columns);
+    LogicalPlanBuilder::from(plan).project(columns)?.build()
 }
 
 fn add_field(field: &mut Field, fields: &mut HashMap<String, Kind>) {
@@ -62,6 +84,7 @@ struct Scope<'a> {
     sources: &'a Sources,
     /// The kinds of the fields within the sources' structs, by their names.
     fields: &'a HashMap<String, Kind>,
+    zone: Option<Zone<'a>>,
     schema: DFSchema,
     kinds: HashMap<Column, Kind>,
     /// The scope of the query around a subquery.
@@ -98,24 +121,32 @@ impl Scope<'_> {
             Ok(Transformed::yes(input))
         })?;
         let (node, computed) = scope.correct_expressions(node.data)?;
+        if self.zone.is_some() && matches!(node, LogicalPlan::Union(_)) {
+            (0..node.schema().fields().len())
+                .try_for_each(|index| check_unmixed(of_inputs.iter().map(|kinds| kinds[index])))?;
+        }
         let kinds = scope.kinds_of_columns(&node, &of_inputs, computed);
         Ok((node, kinds))
     }
 
     /// Also returns the kind of each expression.
     fn correct_expressions(&self, node: LogicalPlan) -> Result<(LogicalPlan, Vec<Kind>)> {
-        let (names, is_sort, mut kinds) = (
-            NamePreserver::new(&node),
-            matches!(node, LogicalPlan::Sort(_)),
-            Vec::new(),
-        );
+        let (names, mut kinds) = (NamePreserver::new(&node), Vec::new());
+        // The positions of the expressions that aren't sorted by.
+        let unsorted = match &node {
+            LogicalPlan::Sort(_) => 0..0,
+            LogicalPlan::Distinct(Distinct::On(on)) => {
+                on.on_expr.len()..on.on_expr.len() + on.select_expr.len()
+            }
+            _ => 0..usize::MAX,
+        };
         let mut correct = |expr: Expr| {
             let name = names.save(&expr);
             let mut corrected = self.correct_tree(expr)?;
-            kinds.push(corrected.kind);
-            if is_sort {
+            if !unsorted.contains(&kinds.len()) {
                 sortable(&mut corrected);
             }
+            kinds.push(corrected.kind);
             Ok(Transformed::yes(name.restore(corrected.expr)))
         };
         let node = node.map_expressions(|expr| match expr {
@@ -205,7 +236,7 @@ impl Scope<'_> {
     }
 
     fn correct_node(&self, mut expr: Expr, kinds: Vec<Kind>) -> Result<(Expr, Kind)> {
-        let known = self.look_up(&mut expr)?;
+        let known = self.look_up(&mut expr, &kinds)?;
         let data_type = self.type_of(&expr);
         let (mut kinds, mut operands) = (kinds.into_iter(), Vec::new());
         // Only the node itself stays in `expr`.
@@ -223,6 +254,16 @@ impl Scope<'_> {
         let mut kind = known
             .or(self.kind_of_field(&node, &operands))
             .unwrap_or_else(|| Kind::of(&node, &data_type, &sources));
+        // A date becomes an instant, also in UTC.
+        if matches!((&node, &operands[..]), (Expr::ScalarFunction(call), [_, day]) if call.name() == "date_trunc" && day.data_type == DataType::Date32)
+        {
+            kind = Kind::Instant;
+        }
+        if let Some(zone) = self.zone
+            && let Some(replacement) = zone.correct(&node, &mut operands, &data_type)?
+        {
+            return Ok((replacement, kind));
+        }
         unify_all(&node, &mut operands);
         let replacement = match &mut node {
             Expr::BinaryExpr(binary) => {
@@ -263,7 +304,7 @@ impl Scope<'_> {
     }
 
     /// The kind of a column or a subquery. A subquery is corrected, and a column of an outer query gets its corrected type.
-    fn look_up(&self, expr: &mut Expr) -> Result<Option<Kind>> {
+    fn look_up(&self, expr: &mut Expr, operands: &[Kind]) -> Result<Option<Kind>> {
         let query = match expr {
             Expr::Column(column) => return Ok(self.find(column).map(|(_, kind)| kind)),
             Expr::OuterReferenceColumn(field, column) => {
@@ -285,6 +326,9 @@ impl Scope<'_> {
             _ => return Ok(None),
         };
         let (plan, kinds) = self.correct_query(LogicalPlan::clone(&query.subquery))?;
+        if self.zone.is_some() {
+            check_unmixed(operands.iter().chain(kinds.first()).copied())?;
+        }
         *query = with_outer_columns(query.with_plan(Arc::new(plan)));
         Ok(kinds
             .first()

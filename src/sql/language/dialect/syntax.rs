@@ -62,6 +62,11 @@ fn corrected(expr: &mut Expr) -> Result<Option<Expr>> {
             op: BinaryOperator::BitwiseXor,
             right,
         } => Some(fill("power($0, $1)", &[left, right])),
+        // DataFusion would negate only the first part of '1 year 2 months'.
+        Expr::UnaryOp {
+            op: UnaryOperator::Minus,
+            expr,
+        } if matches!(**expr, Expr::Interval(_)) => Some(fill("$0 * -1", &[expr])),
         Expr::UnaryOp {
             op: UnaryOperator::BitwiseNot,
             expr,
@@ -180,6 +185,8 @@ fn function(call: &mut ast::Function) -> Result<Option<Expr>> {
         || text_of(arguments[1]).is_some_and(|name| name.eq_ignore_ascii_case("base64"));
     let template = match (&*name, arguments.len()) {
         ("age", 1) => "age(current_date, $0)",
+        ("array_length", 2) => "nullif(array_length($0, $1), 0)",
+        ("array_replace", 3) => "array_replace_all($0, $1, $2)",
         ("array_ndims", 1) => "CASE WHEN cardinality($0) > 0 THEN array_ndims($0) END",
         ("array_remove", 2) => {
             "CASE WHEN $1 IS NULL THEN array_compact($0) ELSE array_remove_all($0, $1) END"
@@ -239,7 +246,7 @@ fn pick_sorted(name: &str, call: &ast::Function) -> Result<Expr> {
     match (name, &arguments[..]) {
         ("mode", []) => Ok(fill("array_element(most_frequent($0), 1)", &[&sorted])),
         ("percentile_disc", [fraction]) if is_fraction(fraction) => Ok(fill(
-            "array_element($0, greatest(ceil($1::DOUBLE * cardinality($0))::BIGINT, 1))",
+            "array_element($0, greatest(ceil($1::DOUBLE * array_length($0))::BIGINT, 1))",
             &[&sorted, fraction],
         )),
         _ => plan_err!("mode takes no argument, and percentile_disc a constant from 0 to 1"),

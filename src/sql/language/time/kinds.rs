@@ -84,10 +84,10 @@ impl Kinds {
         }))
     }
 
-    /// That of `time AT TIME ZONE zone`. For a column and UTC it is an instant, since `DESCRIBE` calls both kinds `TIMESTAMP`.
-    pub fn in_zone(&self, time: &Expr, zone: &Expr) -> Option<TimeKind> {
+    /// That of `time AT TIME ZONE zone`. For a column and UTC, in a session in UTC, it is an instant, since `DESCRIBE` calls both kinds `TIMESTAMP`.
+    pub fn in_zone(&self, time: &Expr, zone: &Expr, is_in_utc: bool) -> Option<TimeKind> {
         let depends_on_column = Kinds::default().of(time).is_none();
-        if depends_on_column && text_of(zone).is_some_and(|it| is_utc(&it)) {
+        if is_in_utc && depends_on_column && text_of(zone).is_some_and(|it| is_utc(&it)) {
             return Some(Instant);
         }
         self.of(time)

@@ -1,6 +1,7 @@
 //! Gives expressions with times the results that PostgreSQL gives in a session whose zone is UTC.
 //!
 //! Instants and local times have the same type here, which makes a difference only in `AT TIME ZONE` and in a result's schema.
+//! `dialect/zone.rs` adds what other zones need.
 
 mod intervals;
 mod kinds;

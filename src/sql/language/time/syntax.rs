@@ -14,14 +14,19 @@ use super::patterns;
 use crate::Sources;
 use crate::walk::{visit_expressions_mut, visit_mut};
 
-pub fn rewrite(statement: &mut ast::Statement, sources: &Sources) -> Result<()> {
-    let mut rewriter = Rewriter(Kinds::new(statement, sources, false));
+pub fn rewrite(statement: &mut ast::Statement, sources: &Sources, is_in_utc: bool) -> Result<()> {
+    let kinds = Kinds::new(statement, sources, false);
+    let mut rewriter = Rewriter { kinds, is_in_utc };
     visit_mut(statement, &mut rewriter)
         .break_value()
         .map_or(Ok(()), Err)
 }
 
-struct Rewriter(Kinds);
+struct Rewriter {
+    kinds: Kinds,
+    /// Whether that is the session's zone, so that a cast between an instant and a local time changes nothing.
+    is_in_utc: bool,
+}
 
 impl VisitorMut for Rewriter {
     type Break = DataFusionError;
@@ -29,7 +34,7 @@ impl VisitorMut for Rewriter {
     /// Subqueries come first, so that the kinds of their columns are known.
     fn post_visit_query(&mut self, query: &mut ast::Query) -> ControlFlow<Self::Break> {
         visit_expressions_mut(query, |expr| replace(self.in_zone(expr), expr))?;
-        self.0.add_aliases(&query.body);
+        self.kinds.add_aliases(&query.body);
         ControlFlow::Continue(())
     }
 
@@ -60,19 +65,19 @@ impl Rewriter {
             },
             _ => return Ok(None),
         };
-        let function = match self.0.in_zone(time, zone) {
-            Some(TimeKind::Local) => "utc_to_local",
-            Some(TimeKind::Instant) => "local_to_utc",
+        let template = match self.kinds.in_zone(time, zone, self.is_in_utc) {
+            Some(TimeKind::Local) => "utc_to_local(check_timestamptz($0)::TIMESTAMPTZ, $1)",
+            Some(TimeKind::Instant) if self.is_in_utc => {
+                "local_to_utc(check_timestamptz($0)::TIMESTAMPTZ, $1)"
+            }
+            Some(TimeKind::Instant) => "local_to_utc(check_timestamp($0)::TIMESTAMP, $1)",
             None => {
                 return plan_err!(
                     "cast {time} to TIMESTAMPTZ if it is an instant, or to TIMESTAMP if it is a local time in {zone}"
                 );
             }
         };
-        Ok(Some(fill(
-            &format!("{function}(check_timestamptz($0)::TIMESTAMPTZ, $1)"),
-            &[time, zone],
-        )))
+        Ok(Some(fill(template, &[time, zone])))
     }
 }
 

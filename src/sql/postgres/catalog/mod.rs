@@ -185,7 +185,7 @@ impl CatalogQuery {
 
 async fn plan(context: &SessionContext, syntax: &ast::Statement) -> Result<DataFrame> {
     let plan = Dialect::Current
-        .plan(context, syntax.clone(), &Default::default())
+        .plan(context, syntax.clone(), &Default::default(), None)
         .await?;
     Ok(DataFrame::new(context.state(), plan))
 }

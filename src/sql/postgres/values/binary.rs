@@ -97,9 +97,13 @@ pub fn read_as_text(kind: Scalar, mut data: &[u8]) -> Result<String> {
             .context(OUT_OF_RANGE)?
             .to_string(),
         Scalar::Timestamp | Scalar::Timestamptz => {
-            timestamp_us_to_datetime(data.try_get_i64()?.saturating_add(EPOCH_MICROS))
-                .context(OUT_OF_RANGE)?
-                .to_string()
+            let time = timestamp_us_to_datetime(data.try_get_i64()?.saturating_add(EPOCH_MICROS));
+            let offset = if kind == Scalar::Timestamptz {
+                "+00"
+            } else {
+                ""
+            };
+            format!("{}{offset}", time.context(OUT_OF_RANGE)?)
         }
         Scalar::Interval => format!(
             "{} microseconds {} days {} months",

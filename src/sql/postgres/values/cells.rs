@@ -1,15 +1,18 @@
 //! A result's values in PostgreSQL's text and binary formats.
 
 use std::fmt::{Display, LowerExp, Write};
+use std::sync::Arc;
 
 use anyhow::{Context, Result};
 use bytes::{BufMut, BytesMut};
-use datafusion::arrow::array::{Array, ArrayRef, AsArray};
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, TimestampMicrosecondArray};
 use datafusion::arrow::datatypes::{
     DataType, Date32Type, DurationMicrosecondType, Float32Type, Float64Type, Int64Type,
     IntervalMonthDayNanoType, IntervalUnit, Time64MicrosecondType, TimeUnit::Microsecond,
     TimestampMicrosecondType,
 };
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
 use klamm_sql_data::{MICROS_PER_DAY, cast};
 
 use super::binary::{EPOCH_DAYS, EPOCH_MICROS, write_numeric};
@@ -24,6 +27,7 @@ pub fn prepare_cells(values: &ArrayRef, kind: PgType) -> Result<ArrayRef> {
         (Scalar::Bytea, _) => DataType::Binary,
         (Scalar::Date, _) => DataType::Date32,
         (Scalar::Time, _) => DataType::Time64(Microsecond),
+        (Scalar::Timestamptz, zoned) if zone_of(zoned).is_some() => return Ok(values.clone()),
         (Scalar::Timestamp | Scalar::Timestamptz, _) => DataType::Timestamp(Microsecond, None),
         (Scalar::Interval, DataType::Duration(_)) => DataType::Duration(Microsecond),
         (Scalar::Interval, _) => DataType::Interval(IntervalUnit::MonthDayNano),
@@ -125,7 +129,13 @@ pub fn cell_text(values: &ArrayRef, row: usize, kind: PgType) -> Result<String> 
         Scalar::Float4 => float_text(values.as_primitive::<Float32Type>().value(row), f32::DIGITS),
         Scalar::Float8 => float_text(values.as_primitive::<Float64Type>().value(row), f64::DIGITS),
         Scalar::Date | Scalar::Timestamp => date_text(&usual()?, "")?,
-        Scalar::Timestamptz => date_text(&usual()?, "+00")?,
+        Scalar::Timestamptz => match zone_of(values.data_type()) {
+            Some(zone) => zoned_text(
+                values.as_primitive::<TimestampMicrosecondType>().value(row),
+                zone,
+            )?,
+            None => date_text(&usual()?, "+00")?,
+        },
         Scalar::Time => without_final_zeros(&usual()?).into(),
         Scalar::Interval => interval_text(interval_at(values, row)),
         // PostgreSQL's text never has this character, and some clients would silently drop all that follows it.
@@ -172,6 +182,29 @@ fn array_text(items: &ArrayRef, kind: PgType) -> Result<String> {
             .collect::<Result<Vec<_>>>()?
             .join(",")
     ))
+}
+
+/// The session's zone, unless that is UTC.
+fn zone_of(kind: &DataType) -> Option<&str> {
+    match kind {
+        DataType::Timestamp(Microsecond, Some(zone)) if zone.contains('/') => Some(zone),
+        _ => None,
+    }
+}
+
+fn zoned_text(micros: i64, zone: &str) -> Result<String> {
+    let nearest = micros.clamp(
+        Timestamp::MIN.as_microsecond(),
+        Timestamp::MAX.as_microsecond(),
+    );
+    let offset = TimeZone::get(zone)?.to_offset(Timestamp::from_microsecond(nearest)?);
+    let local: ArrayRef = Arc::new(TimestampMicrosecondArray::from(vec![
+        micros.saturating_add(i64::from(offset.seconds()) * 1_000_000),
+    ]));
+    date_text(
+        &klamm_sql_output::text(&local, 0)?.unwrap_or_default(),
+        &offset.to_string(),
+    )
 }
 
 /// From ISO 8601, in which the year 0 is 1 BC.
