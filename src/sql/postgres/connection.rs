@@ -394,7 +394,7 @@ impl Connection {
                 self.statements.retain(|name, _| name.is_none())
             }
             Command::Deallocate(name) => drop(self.statements.remove(name)),
-            Command::Close(name @ Some(_)) => drop(self.portals.remove(name)),
+            Command::Close(name @ Some(_)) => drop(self.take_portal(name)?),
             Command::Commit | Command::Rollback | Command::Close(None) => self.portals.clear(),
             _ => {}
         }

@@ -110,10 +110,11 @@ impl ScalarUDFImpl for Kernel {
     }
 
     fn coerce_types(&self, given: &[DataType]) -> Result<Vec<DataType>> {
-        if given.len() != self.parameters.len() {
+        let is_chain = given.len() > 2 && self.parameters == [DataType::Float64, DataType::Float64];
+        if given.len() != self.parameters.len() && !is_chain {
             return plan_err!("{} takes {} arguments", self.name, self.parameters.len());
         }
-        let pairs = self.parameters.iter().zip(given);
+        let pairs = self.parameters.iter().cycle().zip(given);
         Ok(pairs
             .map(|(parameter, given)| or_given(parameter, given))
             .collect())

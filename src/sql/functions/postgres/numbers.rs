@@ -199,13 +199,16 @@ fn unary(
     })
 }
 
+/// With more than two arguments, it works from left to right.
 fn binary(
     name: String,
     compute: impl Fn(f64, f64) -> Computed + Send + Sync + 'static,
 ) -> ScalarUDF {
     by_column(name, &[Float64, Float64], Float64, move |arguments| {
-        let results: Float64Array =
-            try_binary(floats(&arguments[0]), floats(&arguments[1]), &compute)?;
+        let mut results = floats(&arguments[0]).clone();
+        for next in &arguments[1..] {
+            results = try_binary(&results, floats(next), &compute)?;
+        }
         Ok(Arc::new(results))
     })
 }

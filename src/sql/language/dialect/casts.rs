@@ -18,6 +18,10 @@ pub fn correct(value: &mut Operand, target: &DataType) {
         (DataType::Utf8, DataType::Binary) => value.pass_to(as_bytes()),
         (DataType::Utf8, DataType::List(_)) => value.pass_to(as_items()),
         (DataType::Duration(_), &INTERVAL) => value.pass_to(as_interval()),
+        // Like an integer, a quotient of integers counts milliseconds.
+        (DataType::Float64, DataType::Timestamp(..)) if value.kind == Kind::Numeric => {
+            value.cast_to(DataType::Int64)
+        }
         (_, number) => correct_number(value, number),
     }
 }

@@ -92,6 +92,7 @@ impl Kind {
             Expr::AggregateFunction(call) => of_aggregate(call.func.name()),
             Expr::WindowFunction(call) => of_aggregate(call.fun.name()),
             Expr::ScalarFunction(call) => match (call.name(), operands.len()) {
+                ("check_timestamp" | "check_timestamptz", _) if data_type.is_numeric() => first,
                 ("check_timestamp" | "check_time" | "utc_to_local", _) => Some(Kind::Local),
                 ("check_timestamptz" | "local_to_utc", _) => Some(Kind::Instant),
                 (AS_FLOAT, _) => Some(Kind::Float),

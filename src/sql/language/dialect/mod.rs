@@ -88,8 +88,13 @@ impl Dialect {
     ) -> Result<LogicalPlan> {
         self.install(context)?;
         self.correct_syntax(&mut statement, sources, zone)?;
-        let statement = datafusion::sql::parser::Statement::Statement(statement.into());
-        let plan = context.state().statement_to_plan(statement).await?;
+        let mut planned = plan_as_written(context, statement.clone()).await;
+        // Only the planner knows the columns of a `*`.
+        if planned.is_err() && self == Dialect::Current && names::number_duplicates(&mut statement)
+        {
+            planned = plan_as_written(context, statement).await.or(planned);
+        }
+        let plan = planned?;
         let queries_only = SQLOptions::new()
             .with_allow_ddl(false)
             .with_allow_dml(false)
@@ -109,7 +114,6 @@ impl Dialect {
     ) -> Result<()> {
         if self == Dialect::Current {
             precedence::correct(statement);
-            names::number_duplicates(statement, sources);
             syntax::correct(statement)?;
         }
         match self {
@@ -133,4 +137,12 @@ impl Dialect {
         }
         Ok(())
     }
+}
+
+async fn plan_as_written(
+    context: &SessionContext,
+    statement: ast::Statement,
+) -> Result<LogicalPlan> {
+    let statement = datafusion::sql::parser::Statement::Statement(statement.into());
+    context.state().statement_to_plan(statement).await
 }

@@ -1,11 +1,12 @@
 //! Lets a result have several columns with the same name, as in `SELECT id, *`.
 
 use std::collections::HashSet;
+use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{self, Expr, Ident, SelectItem, SetExpr};
-use klamm_sql_read::{Metadata, Source};
+use klamm_sql_read::Metadata;
 
-use crate::Sources;
+use crate::visit_expressions;
 
 /// DataFusion needs distinct names, so a name gets a number after this. PostgreSQL's protocol can't carry it in a name.
 const MARK: char = '\0';
@@ -20,53 +21,58 @@ pub fn visible_name(column: &str) -> &str {
     column.split(MARK).next().unwrap_or_default()
 }
 
-pub fn number_duplicates(statement: &mut ast::Statement, sources: &Sources) {
+/// Numbers each name that may occur twice, unless the query refers to it. Returns whether there was such a name.
+pub fn number_duplicates(statement: &mut ast::Statement) -> bool {
+    let mut referenced = HashSet::new();
     let ast::Statement::Query(query) = statement else {
-        return;
+        return false;
     };
+    let mut note = |expr: &Expr| {
+        referenced.extend(column_name(expr).map(String::from));
+        ControlFlow::<()>::Continue(())
+    };
+    _ = visit_expressions(&query.order_by, &mut note);
     let SetExpr::Select(select) = &mut *query.body else {
-        return;
+        return false;
     };
-    // With `EXCLUDE` or the like, the query has taken care of its names.
-    let has_wildcard = select.projection.iter().any(|item| match item {
-        SelectItem::Wildcard(options) | SelectItem::QualifiedWildcard(_, options) => {
-            options.to_string().is_empty()
-        }
-        _ => false,
+    _ = (
+        visit_expressions(&select.group_by, &mut note),
+        visit_expressions(&select.having, &mut note),
+        visit_expressions(&select.qualify, &mut note),
+    );
+    let has_wildcard = select.projection.iter().any(|item| {
+        matches!(
+            item,
+            SelectItem::Wildcard(_) | SelectItem::QualifiedWildcard(..)
+        )
     });
-    let columns = sources
-        .values()
-        .flat_map(Source::columns)
-        .filter(|_| has_wildcard);
-    let mut taken = HashSet::<String>::from_iter(columns.map(|column| column.name));
-    let mut written = HashSet::new();
+    let (mut seen, mut has_changed) = (HashSet::new(), false);
     for (position, item) in select.projection.iter_mut().enumerate() {
-        let (expr, name, is_duplicate) = match &*item {
+        let (expr, name, is_free) = match &*item {
             SelectItem::ExprWithAlias { expr, alias } => (
                 expr,
                 alias.value.clone(),
-                !taken.insert(alias.value.clone()),
+                !referenced.contains(&alias.value),
             ),
-            SelectItem::UnnamedExpr(expr) => {
-                let is_repeated = !written.insert(expr.to_string());
-                match column_name(expr) {
-                    Some(name) => (
-                        expr,
-                        name.to_owned(),
-                        is_repeated || (has_wildcard && Metadata::named(name).is_none()),
-                    ),
-                    None => (expr, expr.to_string(), is_repeated),
-                }
-            }
+            SelectItem::UnnamedExpr(expr) => (
+                expr,
+                column_name(expr).map_or(expr.to_string(), String::from),
+                true,
+            ),
             _ => continue,
         };
-        if is_duplicate {
-            *item = SelectItem::ExprWithAlias {
-                expr: expr.clone(),
-                alias: number_name(&name, position),
-            };
+        let is_repeated = !seen.insert(name.clone());
+        if is_free && (is_repeated || (has_wildcard && Metadata::named(&name).is_none())) {
+            (*item, has_changed) = (
+                SelectItem::ExprWithAlias {
+                    expr: expr.clone(),
+                    alias: number_name(&name, position),
+                },
+                true,
+            );
         }
     }
+    has_changed
 }
 
 fn column_name(expr: &Expr) -> Option<&str> {

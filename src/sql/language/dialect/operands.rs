@@ -70,6 +70,11 @@ pub fn alike(node: &Expr, count: usize) -> Vec<Vec<usize>> {
         {
             vec![(0..count).collect()]
         }
+        Expr::ScalarFunction(call)
+            if ["generate_series", "range"].contains(&call.name()) && count == 3 =>
+        {
+            vec![vec![0, 1]]
+        }
         Expr::Case(case) => {
             let first = usize::from(case.expr.is_some());
             let is_test = |index: &usize| {

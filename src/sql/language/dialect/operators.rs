@@ -7,12 +7,10 @@ use klamm_sql_functions::{INTERVAL, across_lines, arithmetic, as_bytes, as_inter
 
 use super::casts::to_text;
 use super::kind::Kind;
-use super::operands::{Operand, take_all};
+use super::operands::Operand;
 
 /// The places after the point of a decimal that has no end, such as a quotient.
 pub const PLACES: i8 = 16;
-/// A product with more places would have too few digits before its point.
-const PRODUCT_PLACES_MAX: i8 = 20;
 const WIDE_DIGITS: u8 = 76;
 
 pub fn correct(
@@ -26,10 +24,17 @@ pub fn correct(
     let is_fraction = result.is_integer() && operator == Divide && kind >= Kind::Numeric;
     match (operator, result) {
         _ if *result == DataType::Float64 || is_fraction => {
-            return Some(arithmetic(operator, kind.precision())?.call(take_all(operands)));
+            let function = arithmetic(operator, kind.precision())?;
+            // `a + b + c` becomes one call, since planning takes cubic time in the depth of calls.
+            let mut arguments = match left.take() {
+                Expr::ScalarFunction(call) if *call.func == function => call.args,
+                first => vec![first],
+            };
+            arguments.push(right.take());
+            return Some(function.call(arguments));
         }
         (Divide, Decimal128(..)) => return Some(with_wide_decimals(left, Divide, right)),
-        (Multiply, Decimal128(_, places)) if *places > PRODUCT_PLACES_MAX => {
+        (Multiply, Decimal128(_, places)) if *places > PLACES && has_many_places(left, right) => {
             return Some(with_wide_decimals(left, Multiply, right));
         }
         (Plus | Minus, _) => {
@@ -60,13 +65,28 @@ pub fn negate(number: &mut Operand) -> Option<Expr> {
     Some(multiply.call(vec![number.take(), lit(-1.0)]))
 }
 
-/// Computes with 256 bits, and rounds the result.
-fn with_wide_decimals(left: &mut Operand, operator: Operator, right: &mut Operand) -> Expr {
-    let [left_places, right_places] = [&*left, &*right].map(|operand| match operand.data_type {
+/// Whether their exact product would have too few digits before its point.
+fn has_many_places(left: &Operand, right: &Operand) -> bool {
+    places_of(left).max(places_of(right)) >= PLACES
+}
+
+fn places_of(number: &Operand) -> i8 {
+    match number.data_type {
         Decimal128(_, places) => places,
         _ => 0,
-    });
-    let places = left_places.max(PLACES);
+    }
+}
+
+/// Computes with 256 bits, and rounds the result.
+fn with_wide_decimals(left: &mut Operand, operator: Operator, right: &mut Operand) -> Expr {
+    let (left_places, right_places) = (places_of(left), places_of(right));
+    let places = left_places
+        .max(if operator == Operator::Divide {
+            0
+        } else {
+            right_places
+        })
+        .max(PLACES);
     // Arrow gives a quotient four more places than its dividend.
     left.cast_to(Decimal256(
         WIDE_DIGITS,
@@ -89,6 +109,8 @@ fn prepare_time(operand: &mut Operand, other: &DataType) {
         (DataType::Date32, DataType::Interval(_) | DataType::Timestamp(..)) => {
             operand.cast_to(Type::Timestamp.to_arrow())
         }
+        // Only a date plus an interval, which was a date in release 0.4.0, gets this far with a number of days.
+        (DataType::Timestamp(..), days) if days.is_integer() => operand.cast_to(DataType::Date32),
         (DataType::Duration(_), &INTERVAL) => operand.pass_to(as_interval()),
         _ => {}
     }

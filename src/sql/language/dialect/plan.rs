@@ -3,12 +3,14 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::{DataType, FieldRef};
+use datafusion::arrow::datatypes::{DataType, FieldRef, Schema};
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::common::{Column, DFSchema, Result};
+use datafusion::datasource::cte_worktable::CteWorkTable;
+use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::{
-    Distinct, Expr, ExprSchemable, LogicalPlan, LogicalPlanBuilder, Subquery, cast,
+    Distinct, Expr, ExprSchemable, LogicalPlan, LogicalPlanBuilder, RecursiveQuery, Subquery, cast,
 };
 use datafusion::optimizer::AnalyzerRule;
 use datafusion::optimizer::analyzer::resolve_grouping_function::ResolveGroupingFunction;
@@ -19,7 +21,7 @@ use klamm_sql_read::Source;
 
 use super::kind::Kind;
 use super::operands::{Operand, alike, sortable, unify_all};
-use super::zone::{Zone, check_unmixed};
+use super::zone::{Zone, check_union, check_unmixed};
 use super::{calls, casts, operators};
 use crate::Sources;
 
@@ -94,6 +96,9 @@ struct Scope<'a> {
 impl Scope<'_> {
     /// Corrects a query within this scope. Also returns the kinds of its columns.
     fn correct_query(&self, node: LogicalPlan) -> Result<(LogicalPlan, Vec<Kind>)> {
+        if let LogicalPlan::RecursiveQuery(query) = node {
+            return self.correct_recursion(query);
+        }
         let mut scope = Scope {
             schema: DFSchema::empty(),
             kinds: HashMap::new(),
@@ -120,13 +125,49 @@ impl Scope<'_> {
             of_inputs.push(kinds);
             Ok(Transformed::yes(input))
         })?;
-        let (node, computed) = scope.correct_expressions(node.data)?;
-        if self.zone.is_some() && matches!(node, LogicalPlan::Union(_)) {
-            (0..node.schema().fields().len())
-                .try_for_each(|index| check_unmixed(of_inputs.iter().map(|kinds| kinds[index])))?;
+        if self.zone.is_some() && matches!(node.data, LogicalPlan::Union(_)) {
+            check_union(&node.data.inputs(), &of_inputs)?;
         }
+        let (node, computed) = scope.correct_expressions(node.data)?;
         let kinds = scope.kinds_of_columns(&node, &of_inputs, computed);
         Ok((node, kinds))
+    }
+
+    /// The recursive part reads the rows of the first part, whose types may have changed.
+    fn correct_recursion(&self, query: RecursiveQuery) -> Result<(LogicalPlan, Vec<Kind>)> {
+        let (first, kinds) = self.correct_query(LogicalPlan::clone(&query.static_term))?;
+        let first = with_written_types(first, query.static_term.schema())?;
+        let fields = first
+            .schema()
+            .fields()
+            .iter()
+            .map(|field| (**field).clone().with_nullable(true));
+        let rows = provider_as_source(Arc::new(CteWorkTable::new(
+            &query.name,
+            Schema::new(Vec::from_iter(fields)).into(),
+        )));
+        let rest =
+            LogicalPlan::clone(&query.recursive_term).transform_up_with_subqueries(|node| {
+                match node {
+                    LogicalPlan::TableScan(scan) if scan.table_name.table() == query.name => {
+                        LogicalPlanBuilder::scan(scan.table_name, rows.clone(), None)?
+                            .build()
+                            .map(Transformed::yes)
+                    }
+                    other => Ok(Transformed::no(other)),
+                }
+            })?;
+        let rest = with_written_types(
+            self.correct_query(rest.data)?.0,
+            query.recursive_term.schema(),
+        )?
+        .build()?;
+        Ok((
+            first
+                .to_recursive_query(query.name, rest, query.is_distinct)?
+                .build()?,
+            kinds,
+        ))
     }
 
     /// Also returns the kind of each expression.
@@ -298,7 +339,9 @@ impl Scope<'_> {
         Ok(match expr {
             Expr::Column(_) if kind == Kind::Total => (shortened().call(vec![expr]), Kind::Numeric),
             // A rank is unsigned. Beside a signed integer, it would become a decimal.
-            Expr::Column(_) if data_type == DataType::UInt64 => (cast(expr, DataType::Int64), kind),
+            Expr::Column(_) if data_type == DataType::UInt64 && kind == Kind::Bigint => {
+                (cast(expr, DataType::Int64), kind)
+            }
             _ => (expr, kind),
         })
     }
@@ -360,6 +403,25 @@ impl Scope<'_> {
     fn type_of(&self, expr: &Expr) -> DataType {
         expr.get_type(&self.schema).unwrap_or(DataType::Null)
     }
+}
+
+/// Both parts of a recursive query need the same types. So a decimal keeps its places, and a date plus an interval stays a date.
+fn with_written_types(part: LogicalPlan, written: &DFSchema) -> Result<LogicalPlanBuilder> {
+    let columns = part
+        .schema()
+        .iter()
+        .zip(written.fields())
+        .map(|((table, field), written)| {
+            let kept = if let DataType::Decimal128(..) | DataType::Date32 = written.data_type() {
+                written
+            } else {
+                field
+            };
+            cast(Expr::from((table, field)), kept.data_type().clone())
+                .alias_qualified(table.cloned(), field.name())
+        });
+    let columns = Vec::from_iter(columns);
+    LogicalPlanBuilder::from(part).project(columns)
 }
 
 fn children(expr: &Expr) -> Vec<&Expr> {

@@ -1,7 +1,7 @@
 //! Spells out comparisons with rows and arrays, in which DataFusion would take NULL for a value.
 
 use datafusion::common::{Result, plan_datafusion_err, plan_err};
-use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr, Value};
+use datafusion::sql::sqlparser::ast::{ArrayElemTypeDef, BinaryOperator, DataType, Expr, Value};
 use klamm_sql_postgres_values::split_array;
 
 use crate::{arguments_of, fill, text_of};
@@ -27,7 +27,7 @@ pub fn spelled_out(expr: &Expr) -> Result<Option<Expr>> {
             expr: row,
             list,
             negated,
-        } if fields_of(row).is_some() => {
+        } if fields_of(row).is_some() && !list.is_empty() => {
             let matches = list
                 .iter()
                 .map(|other| compare(row, "=", other))
@@ -119,6 +119,18 @@ fn quantify(
 ) -> Result<Option<Expr>> {
     let items = match (array, text_of(array)) {
         (Expr::Array(array), _) => array.elem.clone(),
+        (
+            Expr::Cast {
+                expr,
+                data_type: DataType::Array(ArrayElemTypeDef::SquareBracket(item_type, _)),
+                ..
+            },
+            _,
+        ) if let Expr::Array(array) = &**expr => array
+            .elem
+            .iter()
+            .map(|item| fill(&format!("$0::{item_type}"), &[item]))
+            .collect(),
         (_, Some(text)) => {
             let items = split_array(&text)
                 .map_err(|error| plan_datafusion_err!("{error}"))?
@@ -159,13 +171,20 @@ fn quantify(
     }))
 }
 
-/// As a balanced tree, since a list may be long.
+/// With `AND` or `OR`. A long chain of those would overflow the optimiser's stack, and `IN` has the same rules for null.
 fn joined(operator: &str, conditions: &[Expr]) -> Expr {
-    match conditions.split_at(conditions.len() / 2) {
-        ([], [only]) => only.clone(),
-        (front, back) => fill(
-            &format!("$0 {operator} $1"),
-            &[&joined(operator, front), &joined(operator, back)],
-        ),
+    const CHAIN_MAX: usize = 16;
+    if conditions.len() > CHAIN_MAX {
+        let is_any = operator == "OR";
+        return Expr::InList {
+            expr: Expr::value(Value::Boolean(is_any)).into(),
+            list: conditions.into(),
+            negated: !is_any,
+        };
     }
+    let chain = conditions
+        .iter()
+        .cloned()
+        .reduce(|chain, next| fill(&format!("$0 {operator} $1"), &[&chain, &next]));
+    chain.expect("a row or a list isn't empty")
 }

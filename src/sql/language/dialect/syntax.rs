@@ -115,10 +115,11 @@ fn cast(value: &Expr, to: &DataType) -> Option<Expr> {
         DataType::Float(ExactNumberInfo::Precision(..=REAL_BITS)) => return None,
         DataType::Float(_) => "$0::DOUBLE".into(),
         DataType::Numeric(ExactNumberInfo::None) | DataType::Decimal(ExactNumberInfo::None) => {
-            return Some(
-                exact_decimal(value)
-                    .unwrap_or_else(|| fill(&format!("{AS_DECIMAL}($0)"), &[value])),
-            );
+            let exact = exact_decimal(value);
+            return Some(fill(
+                &format!("{AS_DECIMAL}($0)"),
+                &[exact.as_ref().unwrap_or(value)],
+            ));
         }
         DataType::Varchar(Some(CharacterLength::IntegerLength { length, .. }))
         | DataType::CharacterVarying(Some(CharacterLength::IntegerLength { length, .. }))
@@ -188,6 +189,9 @@ fn function(call: &mut ast::Function) -> Result<Option<Expr>> {
         ("array_length", 2) => "nullif(array_length($0, $1), 0)",
         ("array_replace", 3) => "array_replace_all($0, $1, $2)",
         ("array_ndims", 1) => "CASE WHEN cardinality($0) > 0 THEN array_ndims($0) END",
+        ("array_remove", 2) if matches!(arguments[1], Expr::Value(item) if item.value != Value::Null) => {
+            "array_remove_all($0, $1)"
+        }
         ("array_remove", 2) => {
             "CASE WHEN $1 IS NULL THEN array_compact($0) ELSE array_remove_all($0, $1) END"
         }

@@ -3,7 +3,7 @@
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::{Result, plan_err};
 use datafusion::functions::expr_fn::{date_trunc, now, regexp_like};
-use datafusion::logical_expr::{Expr, Operator, cast, lit, when};
+use datafusion::logical_expr::{Expr, LogicalPlan, Operator, cast, lit, when};
 use klamm_sql_data::Type;
 use klamm_sql_functions::{
     Target, add_in_zone, as_interval, local_to_utc, utc_to_local, with_zone,
@@ -45,6 +45,10 @@ impl Zone<'_> {
                 Operator::StringConcat => operands.iter_mut().for_each(|part| self.label(part)),
                 _ => {}
             },
+            // The default of `lag` or `lead`.
+            (Expr::WindowFunction(call), _) if call.params.args.len() == 3 => {
+                self.unify(operands, &[0, 2])?
+            }
             (Expr::Cast(_) | Expr::TryCast(_), [value]) => match result {
                 DataType::Utf8 => self.label(value),
                 DataType::Date32 | DataType::Time64(_) => self.localize(value),
@@ -171,9 +175,26 @@ impl Zone<'_> {
 pub fn check_unmixed(kinds: impl IntoIterator<Item = Kind>) -> Result<()> {
     let kinds = Vec::from_iter(kinds);
     match kinds.contains(&Kind::Local) && kinds.contains(&Kind::Instant) {
-        true => plan_err!("this mixes local times with instants: cast one side to TIMESTAMPTZ"),
+        true => {
+            plan_err!("this mixes instants with local times or text: cast one side to TIMESTAMPTZ")
+        }
         false => Ok(()),
     }
+}
+
+/// `kinds` are those of each input's columns. A text would be read as a time in UTC.
+pub fn check_union(inputs: &[&LogicalPlan], kinds: &[Vec<Kind>]) -> Result<()> {
+    let kind_at = |input: usize, column: usize| match inputs[input]
+        .schema()
+        .field(column)
+        .data_type()
+        .is_string()
+    {
+        true => Kind::Local,
+        false => kinds[input][column],
+    };
+    (0..kinds[0].len())
+        .try_for_each(|column| check_unmixed((0..inputs.len()).map(|input| kind_at(input, column))))
 }
 
 fn is_instant(operand: &Operand) -> bool {

@@ -93,3 +93,67 @@ async fn a_query_of_an_earlier_release_keeps_its_rules() {
         [r#"{"a":1,"b":812}"#]
     );
 }
+
+#[tokio::test]
+async fn what_worked_before_the_corrections_still_works() {
+    let rig = Rig::of(&ROWS);
+    let recursion = |first, next| {
+        format!(
+            "WITH RECURSIVE r AS (SELECT {first} UNION ALL SELECT {next}) SELECT max(k)::text AS v FROM r"
+        )
+    };
+    let pairs = Vec::from_iter((0..1500).map(|n| format!("({n}, 'a')"))).join(", ");
+    for (query, expected) in [
+        (
+            recursion(
+                "DATE '2026-01-01' k",
+                "k + INTERVAL '1 day' FROM r WHERE k < '2026-01-03'",
+            ),
+            r#""2026-01-03""#,
+        ),
+        (
+            recursion("sum(n) / 2 AS k FROM t", "k + 1 FROM r WHERE k < 814"),
+            r#""814.5""#,
+        ),
+        (
+            recursion("1::numeric k", "(k * 1.5)::numeric FROM r WHERE k < 2"),
+            r#""2.2500000000""#,
+        ),
+        (
+            format!("SELECT count(*) AS v FROM t WHERE (n, s) IN ({pairs})"),
+            "1",
+        ),
+        (
+            format!("SELECT max(x{}) AS v FROM t", " + x".repeat(39)),
+            "100.0",
+        ),
+        (
+            "SELECT (sum(n * 1000) / count(*))::timestamp::time AS v FROM t".into(),
+            r#""00:13:32.500""#,
+        ),
+        (
+            "SELECT DATE '2026-01-01' + INTERVAL '1 month' - 1 AS v".into(),
+            r#""2026-01-31""#,
+        ),
+        (
+            "SELECT cardinality(generate_series(d, d + INTERVAL '1 day', INTERVAL '1 day')) AS v \
+             FROM (SELECT DATE '2026-01-01' d) s"
+                .into(),
+            "2",
+        ),
+        (
+            "SELECT v FROM (SELECT 18446744073709551615 v) s".into(),
+            "18446744073709551615",
+        ),
+    ] {
+        assert_eq!(
+            rig.once(&query).await.expect(&query),
+            [format!(r#"{{"v":{expected}}}"#)],
+            "{query}"
+        );
+    }
+    let by_alias = rig
+        .once("SELECT u.*, -t.n AS n FROM t, (SELECT 1 one) u ORDER BY n LIMIT 1")
+        .await;
+    assert_eq!(by_alias.unwrap(), [r#"{"one":1,"n":-1375}"#]);
+}
