@@ -36,7 +36,7 @@ fn avro_keeps_its_types_in_queries_and_in_their_topics() {
     server.send_encoded("orders", "a.avsc", &schema, &order);
     server.run("CREATE STREAM copied AS SELECT * FROM orders");
     let _worker = server.worker("state");
-    let expected = "246913578024691357.82,2024-03-01,true,123e4567-e89b-12d3-a456-426614174000,L,8,b,Zoë,true,5";
+    let expected = "246913578024691357.82,2024-03-01T00:00:00Z,true,123e4567-e89b-12d3-a456-426614174000,L,8,b,Zoë,true,5";
     for topic in ["orders", "copied"] {
         server.await_rows(
             &format!(
