@@ -80,3 +80,18 @@ fn a_fraction_never_rounds_a_large_integer_that_came_after_the_sample() {
     let _worker = server.worker("state");
     server.await_rows("SELECT * FROM top", &["9007199254740993,0"]);
 }
+
+#[test]
+#[ignore = "needs `cargo build -p klamm-sql`"]
+fn a_row_leaves_the_group_that_it_joined_before_its_column_was_widened() {
+    let server = Server::start();
+    let rows = |n: fn(i32) -> f64| {
+        Vec::from_iter((1..30).map(|key| format!(r#"{key}|{{"n":{}}}"#, n(key))))
+    };
+    server.fill("t", &rows(f64::from));
+    server.run("CREATE TABLE out AS SELECT n * 1.1 AS a, sqrt(n) AS b, count(*) AS c FROM latest(t) GROUP BY a, b");
+    let _worker = server.worker("state");
+    server.await_rows("SELECT count(*) FROM out", &["29"]);
+    server.send("t", &rows(|_| 0.25));
+    server.await_rows("SELECT * FROM out", &["0.275,0.5,29"]);
+}

@@ -135,7 +135,8 @@ pub fn correct_aggregate(call: &mut Expr, operands: &mut [Operand], kind: Kind) 
             DECIMAL_DIGITS_MAX - PLACES_OF_AVERAGE as u8,
             places.max(PLACES - PLACES_OF_AVERAGE),
         )),
-        ("sum" | "avg", data_type) if *data_type != Float64 => {}
+        ("sum", data_type) if *data_type != Float64 => {}
+        ("avg", data_type) if *data_type != Float64 || value.kind < Kind::Numeric => {}
         (_, data_type) if kind == Kind::Numeric && data_type.is_numeric() => {
             let Some(exact) = exact_function(&name).map(Arc::new) else {
                 return Ok(kind);

@@ -45,7 +45,7 @@ impl Kind {
     pub fn of_field(field: &Field) -> Option<Kind> {
         match field.time_kind {
             Some(TimeKind::Local) => Some(Kind::Local),
-            _ => field.is_widened.then_some(Kind::Numeric),
+            _ => field.is_widened.then_some(Kind::Bigint),
         }
     }
 

@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | Before planning | `precedence`, `rows`, `syntax`, `names` | What DataFusion would misread or refuse |
 //! | While planning | `planner` | Operators for which DataFusion has no type |
-//! | After planning | `plan`, with `calls`, `casts`, `operands`, `operators` and `zone` | Each expression, by its operands' [`kind::Kind`] |
+//! | After planning | `plan` and `scope`, with `calls`, `casts`, `operands`, `operators` and `zone` | Each expression, by its operands' [`kind::Kind`] |
 //!
 //! The rules of release 0.4.0, in `crate::time` and `crate::decimals`, apply as well.
 
@@ -18,6 +18,7 @@ mod plan;
 mod planner;
 mod precedence;
 mod rows;
+mod scope;
 mod syntax;
 mod zone;
 

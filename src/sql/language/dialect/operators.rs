@@ -80,22 +80,12 @@ fn places_of(number: &Operand) -> i8 {
 /// Computes with 256 bits, and rounds the result.
 fn with_wide_decimals(left: &mut Operand, operator: Operator, right: &mut Operand) -> Expr {
     let (left_places, right_places) = (places_of(left), places_of(right));
-    let places = left_places
-        .max(if operator == Operator::Divide {
-            0
-        } else {
-            right_places
-        })
-        .max(PLACES);
     // Arrow gives a quotient four more places than its dividend.
-    left.cast_to(Decimal256(
-        WIDE_DIGITS,
-        if operator == Operator::Divide {
-            places
-        } else {
-            left_places
-        },
-    ));
+    let (left_places, places) = match operator {
+        Operator::Divide => (left_places.max(PLACES), left_places.max(PLACES)),
+        _ => (left_places, left_places.max(right_places)),
+    };
+    left.cast_to(Decimal256(WIDE_DIGITS, left_places));
     right.cast_to(Decimal256(WIDE_DIGITS, right_places));
     cast(
         binary_expr(left.take(), operator, right.take()),

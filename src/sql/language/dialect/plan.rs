@@ -1,28 +1,27 @@
-//! Walks through a plan from its tables upwards, and corrects each expression after its operands.
+//! Walks through a plan from its tables upwards, and keeps track of its columns' types and kinds.
 
 use std::collections::HashMap;
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{DataType, FieldRef, Schema};
-use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::common::{Column, DFSchema, Result};
 use datafusion::datasource::cte_worktable::CteWorkTable;
 use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::{
-    Distinct, Expr, ExprSchemable, LogicalPlan, LogicalPlanBuilder, RecursiveQuery, Subquery, cast,
+    Distinct, Expr, LogicalPlan, LogicalPlanBuilder, RecursiveQuery, cast,
 };
 use datafusion::optimizer::AnalyzerRule;
 use datafusion::optimizer::analyzer::resolve_grouping_function::ResolveGroupingFunction;
 use datafusion::optimizer::analyzer::type_coercion::TypeCoercionRewriter;
 use klamm_sql_data::Field;
-use klamm_sql_functions::shortened;
 use klamm_sql_read::Source;
 
 use super::kind::Kind;
-use super::operands::{Operand, alike, sortable, unify_all};
-use super::zone::{Zone, check_union, check_unmixed};
-use super::{calls, casts, operators};
+use super::operands::{Operand, sortable};
+use super::scope::{Scope, children, with_outer_columns};
+use super::zone::{Zone, check_union};
 use crate::Sources;
 
 pub fn correct(
@@ -81,21 +80,9 @@ fn add_field(field: &mut Field, fields: &mut HashMap<String, Kind>) {
     }
 }
 
-/// The columns that a node's expressions can read.
-struct Scope<'a> {
-    sources: &'a Sources,
-    /// The kinds of the fields within the sources' structs, by their names.
-    fields: &'a HashMap<String, Kind>,
-    zone: Option<Zone<'a>>,
-    schema: DFSchema,
-    kinds: HashMap<Column, Kind>,
-    /// The scope of the query around a subquery.
-    outer: Option<&'a Scope<'a>>,
-}
-
 impl Scope<'_> {
     /// Corrects a query within this scope. Also returns the kinds of its columns.
-    fn correct_query(&self, node: LogicalPlan) -> Result<(LogicalPlan, Vec<Kind>)> {
+    pub(super) fn correct_query(&self, node: LogicalPlan) -> Result<(LogicalPlan, Vec<Kind>)> {
         if let LogicalPlan::RecursiveQuery(query) = node {
             return self.correct_recursion(query);
         }
@@ -263,146 +250,6 @@ impl Scope<'_> {
         };
         columns.map(kind).collect()
     }
-
-    fn correct_tree(&self, expr: Expr) -> Result<Operand> {
-        // The kinds of the corrected expressions whose parents are still to come.
-        let mut kinds = Vec::new();
-        let expr = expr.transform_up(|expr| {
-            let operands = kinds.split_off(kinds.len() - children(&expr).len());
-            let (expr, kind) = self.correct_node(expr, operands)?;
-            kinds.push(kind);
-            Ok(Transformed::yes(expr))
-        })?;
-        Ok(self.operand(expr.data, kinds[0]))
-    }
-
-    fn correct_node(&self, mut expr: Expr, kinds: Vec<Kind>) -> Result<(Expr, Kind)> {
-        let known = self.look_up(&mut expr, &kinds)?;
-        let data_type = self.type_of(&expr);
-        let (mut kinds, mut operands) = (kinds.into_iter(), Vec::new());
-        // Only the node itself stays in `expr`.
-        let mut node = expr
-            .map_children(|child| {
-                operands.push(self.operand(child, kinds.next().unwrap_or(Kind::Other)));
-                Ok(Transformed::yes(Expr::default()))
-            })?
-            .data;
-        let sources = match &node {
-            Expr::Case(_) => alike(&node, operands.len()).pop().unwrap_or_default(),
-            _ => (0..operands.len()).collect(),
-        };
-        let sources = Vec::from_iter(sources.into_iter().map(|index| operands[index].kind));
-        let mut kind = known
-            .or(self.kind_of_field(&node, &operands))
-            .unwrap_or_else(|| Kind::of(&node, &data_type, &sources));
-        // A date becomes an instant, also in UTC.
-        if matches!((&node, &operands[..]), (Expr::ScalarFunction(call), [_, day]) if call.name() == "date_trunc" && day.data_type == DataType::Date32)
-        {
-            kind = Kind::Instant;
-        }
-        if let Some(zone) = self.zone
-            && let Some(replacement) = zone.correct(&node, &mut operands, &data_type)?
-        {
-            return Ok((replacement, kind));
-        }
-        unify_all(&node, &mut operands);
-        let replacement = match &mut node {
-            Expr::BinaryExpr(binary) => {
-                operators::correct(binary.op, &mut operands, &data_type, kind)
-            }
-            Expr::Negative(_) => operators::negate(&mut operands[0]),
-            Expr::Cast(_) => {
-                casts::correct(&mut operands[0], &data_type);
-                None
-            }
-            Expr::TryCast(_) => {
-                casts::correct_number(&mut operands[0], &data_type);
-                None
-            }
-            Expr::ScalarFunction(call) => {
-                calls::correct_function(call.name(), &mut operands, &data_type, kind)?
-            }
-            Expr::AggregateFunction(_) | Expr::WindowFunction(_) => {
-                kind = calls::correct_aggregate(&mut node, &mut operands, kind)?;
-                None
-            }
-            _ => None,
-        };
-        let mut operands = operands.into_iter().map(|operand| operand.expr);
-        let expr = match replacement {
-            Some(replacement) => replacement,
-            None => {
-                node.map_children(|_| Ok(Transformed::yes(operands.next().unwrap_or_default())))?
-                    .data
-            }
-        };
-        Ok(match expr {
-            Expr::Column(_) if kind == Kind::Total => (shortened().call(vec![expr]), Kind::Numeric),
-            // A rank is unsigned. Beside a signed integer, it would become a decimal.
-            Expr::Column(_) if data_type == DataType::UInt64 && kind == Kind::Bigint => {
-                (cast(expr, DataType::Int64), kind)
-            }
-            _ => (expr, kind),
-        })
-    }
-
-    /// The kind of a column or a subquery. A subquery is corrected, and a column of an outer query gets its corrected type.
-    fn look_up(&self, expr: &mut Expr, operands: &[Kind]) -> Result<Option<Kind>> {
-        let query = match expr {
-            Expr::Column(column) => return Ok(self.find(column).map(|(_, kind)| kind)),
-            Expr::OuterReferenceColumn(field, column) => {
-                let found = std::iter::successors(self.outer, |scope| scope.outer)
-                    .find_map(|scope| scope.find(column));
-                return Ok(found.map(|(corrected, kind)| {
-                    *field = corrected.clone();
-                    if kind == Kind::Total {
-                        Kind::Numeric
-                    } else {
-                        kind
-                    }
-                }));
-            }
-            Expr::ScalarSubquery(query) => query,
-            Expr::Exists(exists) => &mut exists.subquery,
-            Expr::InSubquery(test) => &mut test.subquery,
-            Expr::SetComparison(test) => &mut test.subquery,
-            _ => return Ok(None),
-        };
-        let (plan, kinds) = self.correct_query(LogicalPlan::clone(&query.subquery))?;
-        if self.zone.is_some() {
-            check_unmixed(operands.iter().chain(kinds.first()).copied())?;
-        }
-        *query = with_outer_columns(query.with_plan(Arc::new(plan)));
-        Ok(kinds
-            .first()
-            .copied()
-            .filter(|_| matches!(expr, Expr::ScalarSubquery(_))))
-    }
-
-    fn find(&self, column: &Column) -> Option<(&FieldRef, Kind)> {
-        let (table, field) = self.schema.qualified_field_from_column(column).ok()?;
-        Some((field, *self.kinds.get(&Column::from((table, field)))?))
-    }
-
-    fn kind_of_field(&self, node: &Expr, operands: &[Operand]) -> Option<Kind> {
-        let is_field = matches!(node, Expr::ScalarFunction(call) if call.name() == "get_field");
-        self.fields
-            .get(operands.last().filter(|_| is_field)?.text()?)
-            .copied()
-    }
-
-    fn operand(&self, expr: Expr, kind: Kind) -> Operand {
-        Operand {
-            data_type: self.type_of(&expr),
-            expr,
-            kind,
-        }
-    }
-
-    /// The analyzer reports an expression without a type later.
-    fn type_of(&self, expr: &Expr) -> DataType {
-        expr.get_type(&self.schema).unwrap_or(DataType::Null)
-    }
 }
 
 /// Both parts of a recursive query need the same types. So a decimal keeps its places, and a date plus an interval stays a date.
@@ -422,20 +269,4 @@ fn with_written_types(part: LogicalPlan, written: &DFSchema) -> Result<LogicalPl
         });
     let columns = Vec::from_iter(columns);
     LogicalPlanBuilder::from(part).project(columns)
-}
-
-fn children(expr: &Expr) -> Vec<&Expr> {
-    let mut children = Vec::new();
-    _ = expr.apply_children(|child| {
-        children.push(child);
-        Ok(TreeNodeRecursion::Continue)
-    });
-    children
-}
-
-fn with_outer_columns(query: Subquery) -> Subquery {
-    Subquery {
-        outer_ref_columns: query.subquery.all_out_ref_exprs(),
-        ..query
-    }
 }

@@ -1,0 +1,193 @@
+//! [`Scope`]: corrects an expression, each part after its operands.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::{DataType, FieldRef};
+use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
+use datafusion::common::{Column, DFSchema, Result};
+use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, Subquery, cast};
+use klamm_sql_functions::shortened;
+
+use super::kind::Kind;
+use super::operands::{Operand, alike, unify_all};
+use super::zone::{Zone, check_unmixed};
+use super::{calls, casts, operators};
+use crate::Sources;
+
+/// The columns that a node's expressions can read.
+pub struct Scope<'a> {
+    pub sources: &'a Sources,
+    /// The kinds of the fields within the sources' structs, by their names.
+    pub fields: &'a HashMap<String, Kind>,
+    pub zone: Option<Zone<'a>>,
+    pub schema: DFSchema,
+    pub kinds: HashMap<Column, Kind>,
+    /// The scope of the query around a subquery.
+    pub outer: Option<&'a Scope<'a>>,
+}
+
+impl Scope<'_> {
+    pub fn correct_tree(&self, expr: Expr) -> Result<Operand> {
+        // The kinds of the corrected expressions whose parents are still to come.
+        let mut kinds = Vec::new();
+        let expr = expr.transform_up(|expr| {
+            let operands = kinds.split_off(kinds.len() - children(&expr).len());
+            let (expr, kind) = self.correct_node(expr, operands)?;
+            kinds.push(kind);
+            Ok(Transformed::yes(expr))
+        })?;
+        Ok(self.operand(expr.data, kinds[0]))
+    }
+
+    fn correct_node(&self, mut expr: Expr, kinds: Vec<Kind>) -> Result<(Expr, Kind)> {
+        let known = self.look_up(&mut expr, &kinds)?;
+        let data_type = self.type_of(&expr);
+        let (mut kinds, mut operands) = (kinds.into_iter(), Vec::new());
+        // Only the node itself stays in `expr`.
+        let mut node = expr
+            .map_children(|child| {
+                operands.push(self.operand(child, kinds.next().unwrap_or(Kind::Other)));
+                Ok(Transformed::yes(Expr::default()))
+            })?
+            .data;
+        let mut kind = known.unwrap_or_else(|| self.kind_of(&node, &operands, &data_type));
+        if let Some(zone) = self.zone
+            && let Some(replacement) = zone.correct(&node, &mut operands, &data_type)?
+        {
+            return Ok((replacement, kind));
+        }
+        unify_all(&node, &mut operands);
+        let replacement = match &mut node {
+            Expr::BinaryExpr(binary) => {
+                operators::correct(binary.op, &mut operands, &data_type, kind)
+            }
+            Expr::Negative(_) => operators::negate(&mut operands[0]),
+            Expr::Cast(_) => {
+                casts::correct(&mut operands[0], &data_type);
+                None
+            }
+            Expr::TryCast(_) => {
+                casts::correct_number(&mut operands[0], &data_type);
+                None
+            }
+            Expr::ScalarFunction(call) => {
+                calls::correct_function(call.name(), &mut operands, &data_type, kind)?
+            }
+            Expr::AggregateFunction(_) | Expr::WindowFunction(_) => {
+                kind = calls::correct_aggregate(&mut node, &mut operands, kind)?;
+                None
+            }
+            _ => None,
+        };
+        let mut operands = operands.into_iter().map(|operand| operand.expr);
+        let expr = match replacement {
+            Some(replacement) => replacement,
+            None => {
+                node.map_children(|_| Ok(Transformed::yes(operands.next().unwrap_or_default())))?
+                    .data
+            }
+        };
+        Ok(match expr {
+            Expr::Column(_) if kind == Kind::Total => (shortened().call(vec![expr]), Kind::Numeric),
+            // A rank is unsigned. Beside a signed integer, it would become a decimal.
+            Expr::Column(_) if data_type == DataType::UInt64 && kind == Kind::Bigint => {
+                (cast(expr, DataType::Int64), kind)
+            }
+            _ => (expr, kind),
+        })
+    }
+
+    /// The kind of a column or a subquery. A subquery is corrected, and a column of an outer query gets its corrected type.
+    fn look_up(&self, expr: &mut Expr, operands: &[Kind]) -> Result<Option<Kind>> {
+        let query = match expr {
+            Expr::Column(column) => return Ok(self.find(column).map(|(_, kind)| kind)),
+            Expr::OuterReferenceColumn(field, column) => {
+                let found = std::iter::successors(self.outer, |scope| scope.outer)
+                    .find_map(|scope| scope.find(column));
+                return Ok(found.map(|(corrected, kind)| {
+                    *field = corrected.clone();
+                    if kind == Kind::Total {
+                        Kind::Numeric
+                    } else {
+                        kind
+                    }
+                }));
+            }
+            Expr::ScalarSubquery(query) => query,
+            Expr::Exists(exists) => &mut exists.subquery,
+            Expr::InSubquery(test) => &mut test.subquery,
+            Expr::SetComparison(test) => &mut test.subquery,
+            _ => return Ok(None),
+        };
+        let (plan, kinds) = self.correct_query(LogicalPlan::clone(&query.subquery))?;
+        if self.zone.is_some() {
+            check_unmixed(operands.iter().chain(kinds.first()).copied())?;
+        }
+        *query = with_outer_columns(query.with_plan(Arc::new(plan)));
+        Ok(kinds
+            .first()
+            .copied()
+            .filter(|_| matches!(expr, Expr::ScalarSubquery(_))))
+    }
+
+    fn find(&self, column: &Column) -> Option<(&FieldRef, Kind)> {
+        let (table, field) = self.schema.qualified_field_from_column(column).ok()?;
+        Some((field, *self.kinds.get(&Column::from((table, field)))?))
+    }
+
+    fn kind_of(&self, node: &Expr, operands: &[Operand], data_type: &DataType) -> Kind {
+        let function = if let Expr::ScalarFunction(call) = node {
+            call.name()
+        } else {
+            ""
+        };
+        let positions = match (node, function, operands) {
+            (_, "get_field", [.., name])
+                if let Some(kind) = name.text().and_then(|name| self.fields.get(name)) =>
+            {
+                return *kind;
+            }
+            // PostgreSQL takes the date for an instant.
+            (_, "date_trunc", [_, day]) if day.data_type == DataType::Date32 => {
+                return Kind::Instant;
+            }
+            (Expr::Case(_), ..) => alike(node, operands.len()).pop().unwrap_or_default(),
+            _ => (0..operands.len()).collect(),
+        };
+        Kind::of(
+            node,
+            data_type,
+            &Vec::from_iter(positions.into_iter().map(|index| operands[index].kind)),
+        )
+    }
+
+    fn operand(&self, expr: Expr, kind: Kind) -> Operand {
+        Operand {
+            data_type: self.type_of(&expr),
+            expr,
+            kind,
+        }
+    }
+
+    /// The analyzer reports an expression without a type later.
+    fn type_of(&self, expr: &Expr) -> DataType {
+        expr.get_type(&self.schema).unwrap_or(DataType::Null)
+    }
+}
+
+pub fn children(expr: &Expr) -> Vec<&Expr> {
+    let mut children = Vec::new();
+    _ = expr.apply_children(|child| {
+        children.push(child);
+        Ok(TreeNodeRecursion::Continue)
+    });
+    children
+}
+
+pub fn with_outer_columns(query: Subquery) -> Subquery {
+    Subquery {
+        outer_ref_columns: query.subquery.all_out_ref_exprs(),
+        ..query
+    }
+}
