@@ -89,7 +89,10 @@ fn a_row_leaves_the_group_that_it_joined_before_its_column_was_widened() {
         Vec::from_iter((1..30).map(|key| format!(r#"{key}|{{"n":{}}}"#, n(key))))
     };
     server.fill("t", &rows(f64::from));
-    server.run("CREATE TABLE out AS SELECT n * 1.1 AS a, sqrt(n) AS b, count(*) AS c FROM latest(t) GROUP BY a, b");
+    server.run(
+        "CREATE TABLE out AS SELECT n * 1.1 AS a, sqrt(n) AS b, count(*) AS c \
+         FROM latest(t) GROUP BY a, b",
+    );
     let _worker = server.worker("state");
     server.await_rows("SELECT count(*) FROM out", &["29"]);
     server.send("t", &rows(|_| 0.25));

@@ -191,7 +191,7 @@ class Checker:
         operands = [self.operand(kind), self.operand(kind), self.operand(self.random.choice(GROUPS["N"])), self.operand("bool")]
         rows = self.usable_rows(form, operands, False, True)
         # Sums of squares lose other digits in each order.
-        rows = rows & operands[2].small if re.search("corr|covar|regr|var|stddev", form) else rows
+        rows = rows & operands[0].small & operands[2].small if re.search("corr|covar|regr|var|stddev", form) else rows
         rows = {row for row in rows if row % 2 == 0} if self.random.random() < 0.5 else rows
         if not rows or any(re.fullmatch("NULL|'.*'", term.sql, re.DOTALL) for term in operands):
             return

@@ -111,9 +111,11 @@ QUERIES = [
     "SELECT id, v.name FROM s JOIN (VALUES (1, 'one'), (2.5, 'more')) v (n, name) ON c = v.n",
 ]
 
+# With one argument, `age` depends on the day.
 SIGNATURES = """
     SELECT proname, proargtypes::oid[], provariadic <> 0 FROM pg_proc
-    WHERE prokind = 'f' AND provolatile <> 'v' AND NOT proretset AND pronargs > 0 AND proname !~ '^(pg_|has_|current_|array_dims|sha256|like_escape)'
+    WHERE prokind = 'f' AND provolatile <> 'v' AND NOT proretset AND pronargs > (proname = 'age')::int
+    AND proname !~ '^(pg_|has_|current_|array_dims|sha256|like_escape)'
     UNION ALL SELECT oprname, array_remove(ARRAY[oprleft, oprright], 0), false FROM pg_operator WHERE oprname NOT IN ('<<', '>>')
     ORDER BY 1, 2
 """

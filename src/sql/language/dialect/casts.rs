@@ -29,7 +29,9 @@ pub fn correct(value: &mut Operand, target: &DataType) {
 /// Arrow would cut off a fraction, and would take all binary digits of a double for decimal ones.
 pub fn correct_number(value: &mut Operand, target: &DataType) {
     let precision = value.kind.precision();
-    match (value.data_type.is_floating(), &value.data_type, target) {
+    let is_double = value.data_type.is_floating()
+        || (value.kind == Kind::Float && value.data_type.is_decimal());
+    match (is_double, &value.data_type, target) {
         (true, ..) if target.is_integer() => {
             value.change(|number| rounding("round", precision).call(vec![number, lit(0.0)]))
         }
