@@ -80,6 +80,38 @@ pub struct InputTime {
     last_record_at: Option<i64>,
     /// The limit for the watermark, if the partition is in no useful order.
     unordered_limit: Option<i64>,
+    backlog: Backlog,
+}
+
+/// The oldest records that an unordered partition has got lately. They may come from a producer that is catching up while the others
+/// are current, so the wall clock says nothing about its next records.
+struct Backlog {
+    /// The earliest timestamps in the current period and the one before.
+    oldest: [i64; 2],
+    /// The confirmed time at which the current period began.
+    began_at: i64,
+    /// The highest limit so far. Older records are stragglers, which must not stop time.
+    granted: i64,
+}
+
+impl Backlog {
+    const PERIOD_MS: i64 = 5000;
+
+    fn note(&mut self, timestamp: i64) {
+        if timestamp >= self.granted {
+            self.oldest[0] = self.oldest[0].min(timestamp);
+        }
+    }
+
+    /// Lowers the limit for the watermark that the confirmed time `now` would allow.
+    fn restrict(&mut self, limit: i64, now: i64) -> i64 {
+        if now - self.began_at >= Backlog::PERIOD_MS {
+            (self.oldest, self.began_at) = ([i64::MAX, self.oldest[0]], now);
+        }
+        let limit = self.oldest.into_iter().fold(limit, i64::min);
+        self.granted = self.granted.max(limit);
+        limit
+    }
 }
 
 impl InputTime {
@@ -89,6 +121,11 @@ impl InputTime {
             timeless_at: None,
             last_record_at: None,
             unordered_limit: None,
+            backlog: Backlog {
+                oldest: [i64::MAX; 2],
+                began_at: NO_TIME,
+                granted: NO_TIME,
+            },
         }
     }
 
@@ -112,7 +149,10 @@ impl InputTime {
         self.stayed_quiet(quiet_ms, now, timeout);
         let is_current = self.writers[0].latest >= now - config.live_delay_ms.unwrap_or(timeout);
         if !is_ordered && (is_current || quiet_ms >= timeout) {
-            self.unordered_limit = Some(now - timeout);
+            self.unordered_limit = Some(match config.waits_for_idle_partitions {
+                true => self.backlog.restrict(now - timeout, now),
+                false => now - timeout,
+            });
         }
     }
 
@@ -136,6 +176,7 @@ impl InputTime {
     pub fn record(&mut self, timestamp: i64, now: i64) -> i64 {
         (self.timeless_at, self.last_record_at) = (None, Some(now));
         self.unordered_limit = self.unordered_limit.and(Some(NO_TIME));
+        self.backlog.note(timestamp);
         let latest = self.writers[0].latest.max(timestamp);
         std::mem::replace(
             &mut self.writers[0],
@@ -182,5 +223,59 @@ impl Default for Bounds {
             floor: NO_TIME,
             last_record_at: NO_TIME,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const START: i64 = 1_000_000;
+
+    /// A partition with mixed results gets a current record each second, and those that `others` returns for the wall clock's time.
+    /// Nothing is confirmed during the `outage`. Returns its watermark before each of the others, with that record's time.
+    fn watermarks(outage: std::ops::Range<i64>, others: impl Fn(i64) -> i64) -> Vec<(i64, i64)> {
+        let config = Config::new("test").wait_for_idle_partitions();
+        let (mut input, mut highest, mut seen) = (InputTime::new(1), NO_TIME, Vec::new());
+        for now in (START..START + 300_000).step_by(1000) {
+            input.record(now, now);
+            if !outage.contains(&now) {
+                seen.push((highest, others(now)));
+                input.record(others(now), now);
+                input.follow_upstream(false, Some(now), &config);
+            }
+            highest = highest.max(input.progress().watermark);
+        }
+        seen
+    }
+
+    #[test]
+    fn a_producer_that_catches_up_slowly_is_waited_for() {
+        let (stop, resume) = (START + 30_000, START + 90_000);
+        let time_at = |now: i64| {
+            if now < stop {
+                now
+            } else {
+                now.min(stop + 2 * (now - resume))
+            }
+        };
+        let seen = watermarks(stop..resume, time_at);
+        assert!(
+            seen.iter().all(|(watermark, time)| watermark <= time),
+            "{seen:?}"
+        );
+        assert!(
+            seen.last()
+                .is_some_and(|(watermark, time)| time - watermark <= 11_000)
+        );
+    }
+
+    #[test]
+    fn stragglers_dont_stop_time() {
+        let seen = watermarks(0..0, |now| if now < START + 30_000 { now } else { 0 });
+        assert!(
+            seen.last()
+                .is_some_and(|(watermark, _)| *watermark > START + 280_000)
+        );
     }
 }
