@@ -144,7 +144,7 @@ fn command(input: &mut Input<'_>) -> Result<Command> {
     } else if input.skip("FETCH") {
         fetch(input)?
     } else if input.skip("COPY") {
-        let (syntax, format) = copy::parse(input.parser.parse_copy()?)?;
+        let (syntax, format) = copy::parse(input)?;
         Command::Copy(
             QueryText {
                 text: syntax.to_string(),

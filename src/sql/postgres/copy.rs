@@ -6,7 +6,10 @@ use datafusion::arrow::array::{Array, ArrayRef};
 use datafusion::sql::sqlparser::ast::{
     self, CopyLegacyCsvOption, CopyLegacyOption, CopyOption, CopySource, CopyTarget,
 };
-use klamm_sql_language::Select;
+use datafusion::sql::sqlparser::dialect::GenericDialect;
+use datafusion::sql::sqlparser::parser::Parser;
+use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
+use klamm_sql_language::{Input, Select};
 use klamm_sql_postgres_values::{PgType, write_cell, write_text};
 
 use super::errors::Code;
@@ -30,8 +33,10 @@ pub struct CopyFormat {
     null: String,
 }
 
-/// The query whose rows the statement copies.
-pub fn parse(statement: ast::Statement) -> Result<(ast::Statement, CopyFormat)> {
+/// The query whose rows the statement copies. The input is just after `COPY`.
+pub fn parse(input: &mut Input<'_>) -> Result<(ast::Statement, CopyFormat)> {
+    let tokens = with_plain_booleans(&input.tokens[1..]);
+    input.parser = Parser::new(&GenericDialect).with_tokens_with_locations(tokens);
     let ast::Statement::Copy {
         source,
         to: true,
@@ -39,7 +44,7 @@ pub fn parse(statement: ast::Statement) -> Result<(ast::Statement, CopyFormat)> 
         options,
         legacy_options,
         ..
-    } = statement
+    } = input.parser.parse_copy()?
     else {
         bail!(Code::NotSupported.with("COPY only writes TO STDOUT. For a file use psql's \\copy, and to add rows INSERT or klamm produce"));
     };
@@ -65,6 +70,22 @@ pub fn parse(statement: ast::Statement) -> Result<(ast::Statement, CopyFormat)> 
         query,
         CopyFormat::new(options.into_iter().chain(legacy.into_iter().flatten()))?,
     ))
+}
+
+/// The parser lacks PostgreSQL's other spellings, as in `HEADER on`.
+fn with_plain_booleans(tokens: &[TokenWithSpan]) -> Vec<TokenWithSpan> {
+    let text = |token: &TokenWithSpan| token.to_string().trim_matches('\'').to_lowercase();
+    let mut tokens = tokens.to_vec();
+    let target = tokens.iter().rposition(|token| text(token) == "stdout");
+    for index in target.map_or(0..0, |target| target + 1..tokens.len()) {
+        let plain = match (&*text(&tokens[index - 1]), &*text(&tokens[index])) {
+            ("header", "on" | "1" | "true") => "TRUE",
+            ("header", "off" | "0" | "false") => "FALSE",
+            _ => continue,
+        };
+        tokens[index].token = Token::make_keyword(plain);
+    }
+    tokens
 }
 
 fn modernize(option: CopyLegacyOption) -> Result<Vec<CopyOption>> {

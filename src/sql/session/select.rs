@@ -86,8 +86,13 @@ impl<'a> Query<'a> {
     /// Returns when the first rows are ready. A query that runs out of memory before then is tried again with a plan that needs
     /// less.
     pub async fn run(&self, progress: &ProgressBar) -> Result<Answer> {
-        if let Some(view) = &self.session.view {
-            view.note_tables(&self.inputs)?;
+        if let Some(view) = self
+            .session
+            .view
+            .as_ref()
+            .filter(|_| !self.select.is_explain())
+        {
+            view.note_use(&self.session.cluster, &self.inputs).await?;
         }
         let Started { scans, first, rest } = match self.start(SessionConfig::new(), progress).await
         {

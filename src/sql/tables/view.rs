@@ -1,12 +1,12 @@
 //! [`RepeatableView`]: lets the queries of a transaction see the same records.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 
-use anyhow::{Result, ensure};
-use klamm_client::Isolation;
-use klamm_model::{TopicId, lock};
+use anyhow::{Result, bail, ensure};
+use klamm_client::{Isolation, Resource};
+use klamm_model::{ErrorCode, TopicId, lock};
 use klamm_protocol::list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};
 use tokio::sync::OnceCell;
 
@@ -25,11 +25,14 @@ type Extents = BTreeMap<i32, Option<Range<i64>>>;
 /// Fixes the offsets of all topics at its first query.
 ///
 /// That isn't enough for the latest value of each key, since compaction may remove a value as soon as it has been replaced. So such
-/// a table is read as it is at its first use, and can be read again only while it is unchanged.
+/// a table is read as it is at its first use, and can be read again only while it is unchanged. The records of a compacted topic
+/// can't be read again at all.
 #[derive(Default)]
 pub struct RepeatableView {
     topics: OnceCell<BTreeMap<String, (TopicId, Extents)>>,
     tables: Mutex<Snapshots>,
+    /// The topics whose records have been read.
+    scanned: Mutex<BTreeSet<String>>,
 }
 
 impl RepeatableView {
@@ -60,16 +63,35 @@ impl RepeatableView {
                 .iter()
                 .map(restrict)
                 .collect::<Option<_>>();
-            let slices = slices
+            let slices: Arc<[Slice]> = slices
                 .filter(|_| id == source.topic_id)
                 .ok_or_else(|| Changed(name.clone()))?;
-            inputs.snapshots.insert(name.clone(), slices);
+            if slices == inputs.snapshots[name]
+                || cleanup_of(cluster, name).await? != Cleanup::Compaction
+            {
+                inputs.snapshots.insert(name.clone(), slices);
+            }
         }
         Ok(())
     }
 
-    /// For a query that is about to run. Fails if it reads a table that has changed since an earlier query read it.
-    pub fn note_tables(&self, inputs: &Inputs) -> Result<()> {
+    /// For a query that is about to run. Fails if it might see other rows than an earlier query.
+    pub async fn note_use(&self, cluster: &Cluster, inputs: &Inputs) -> Result<()> {
+        let scans = inputs.sources.values().filter(|source| !source.is_latest);
+        for topic in BTreeSet::from_iter(scans.map(|source| &source.topic)) {
+            if lock(&self.scanned).insert(topic.clone()) {
+                continue;
+            }
+            match cleanup_of(cluster, topic).await? {
+                Cleanup::Retention => {}
+                Cleanup::Compaction => bail!(
+                    "a repeatable read can't read the records of {topic} again, since compaction may have removed some: use latest({topic})"
+                ),
+                Cleanup::Unknown => bail!(
+                    "to read {topic} again, a repeatable read needs the right DescribeConfigs on it, which shows whether it is compacted"
+                ),
+            }
+        }
         for source in inputs.sources.values().filter(|source| source.is_latest) {
             let (mut tables, current) = (lock(&self.tables), &inputs.snapshots[&source.topic]);
             let first = tables
@@ -79,6 +101,36 @@ impl RepeatableView {
         }
         Ok(())
     }
+}
+
+/// How a topic loses records.
+#[derive(PartialEq)]
+enum Cleanup {
+    Retention,
+    Compaction,
+    /// The user may not know.
+    Unknown,
+}
+
+async fn cleanup_of(cluster: &Cluster, topic: &str) -> Result<Cleanup> {
+    let configs = match cluster
+        .client
+        .admin()
+        .describe_configs(&Resource::Topic(topic.into()))
+        .await
+    {
+        Err(error) if error.code() == Some(ErrorCode::TopicAuthorizationFailed) => {
+            return Ok(Cleanup::Unknown);
+        }
+        configs => configs?,
+    };
+    let policy = configs
+        .iter()
+        .find(|config| config.name == "cleanup.policy");
+    Ok(match policy.and_then(|config| config.value.as_deref()) {
+        Some(policy) if policy.contains("compact") => Cleanup::Compaction,
+        _ => Cleanup::Retention,
+    })
 }
 
 /// With two requests to each broker.

@@ -4,6 +4,7 @@ mod cache;
 mod logins;
 mod oracle;
 mod transactions;
+mod zones;
 
 use std::process::Command;
 use std::{env, fs};

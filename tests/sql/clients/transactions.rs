@@ -37,6 +37,14 @@ fn a_repeatable_read_never_shows_postgresql_clients_later_records() {
         &ended.stderr(),
         &["a has changed since the transaction began"],
     );
+
+    server
+        .klamm(["topic", "alter", "a", "--config", "cleanup.policy=compact"])
+        .stdout();
+    let count = "SELECT count(*) FROM a";
+    let ended = db.script(&[BEGIN, "SELECT 1 FROM b LIMIT 0", &insert("a"), count, count]);
+    assert_eq!(ended.0.stdout, b"4\n");
+    assert_mentions(&ended.stderr(), &["use latest(a)"]);
 }
 
 #[test]
@@ -80,6 +88,8 @@ fn copy_writes_the_bytes_that_postgresql_writes() {
     for options in [
         "",
         "(FORMAT csv, HEADER)",
+        "(FORMAT csv, HEADER on)",
+        "(HEADER 0, FORMAT csv)",
         "WITH CSV HEADER",
         "(DELIMITER ';', NULL '-', FORMAT csv)",
         "(DELIMITER ',')",

@@ -21,7 +21,7 @@ use klamm_sql_read::Source;
 use super::kind::Kind;
 use super::operands::{Operand, sortable};
 use super::scope::{Scope, children, with_outer_columns};
-use super::zone::{Zone, check_union};
+use super::zone::{Zone, check_node};
 use crate::Sources;
 
 pub fn correct(
@@ -112,8 +112,8 @@ impl Scope<'_> {
             of_inputs.push(kinds);
             Ok(Transformed::yes(input))
         })?;
-        if self.zone.is_some() && matches!(node.data, LogicalPlan::Union(_)) {
-            check_union(&node.data.inputs(), &of_inputs)?;
+        if self.zone.is_some() {
+            check_node(&node.data, &of_inputs)?;
         }
         let (node, computed) = scope.correct_expressions(node.data)?;
         let kinds = scope.kinds_of_columns(&node, &of_inputs, computed);

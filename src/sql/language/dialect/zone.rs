@@ -1,9 +1,12 @@
 //! [`Zone`]: the conversions between instants and local times that a session's time zone implies. In UTC both are the same number.
 
-use datafusion::arrow::datatypes::DataType;
-use datafusion::common::{Result, plan_err};
+use datafusion::arrow::datatypes::{DataType, IntervalUnit};
+use datafusion::common::{Result, ScalarValue, plan_err};
 use datafusion::functions::expr_fn::{date_trunc, now, regexp_like};
-use datafusion::logical_expr::{Expr, LogicalPlan, Operator, cast, lit, when};
+use datafusion::logical_expr::expr::WindowFunctionParams;
+use datafusion::logical_expr::{
+    Expr, LogicalPlan, Operator, WindowFrameBound, WindowFrameUnits, cast, lit, when,
+};
 use klamm_sql_data::Type;
 use klamm_sql_functions::{
     Target, add_in_zone, as_interval, local_to_utc, utc_to_local, with_zone,
@@ -14,6 +17,8 @@ use super::operands::{Operand, alike};
 
 /// A time of day that is followed by an offset or a zone.
 const HAS_OFFSET: &str = r"\d:\d\d(:\d\d(\.\d*)?)?\s*[-+A-Za-z]";
+
+const SERIES_NEEDS_UTC: &str = "a series of times needs the time zone UTC: add intervals to a series of integers, or SET TIME ZONE 'UTC'";
 
 /// The name of a zone other than UTC.
 #[derive(Clone, Copy)]
@@ -45,6 +50,11 @@ impl Zone<'_> {
                 Operator::StringConcat => operands.iter_mut().for_each(|part| self.label(part)),
                 _ => {}
             },
+            (Expr::WindowFunction(call), operands) if has_range_of_days(&call.params, operands) => {
+                return plan_err!(
+                    "a RANGE of days or months needs the time zone UTC: use hours, or SET TIME ZONE 'UTC'"
+                );
+            }
             // The default of `lag` or `lead`.
             (Expr::WindowFunction(call), _) if call.params.args.len() == 3 => {
                 self.unify(operands, &[0, 2])?
@@ -103,6 +113,11 @@ impl Zone<'_> {
                 } else {
                     self.instant(start)
                 }));
+            }
+            ("generate_series" | "range", [first, last, _])
+                if is_instant(first) || is_instant(last) =>
+            {
+                return plan_err!("{SERIES_NEEDS_UTC}");
             }
             ("concat" | "concat_ws", _) => arguments.iter_mut().for_each(|part| self.label(part)),
             (_, [text, ..]) if name.starts_with("to_timestamp") && text.data_type.is_string() => {
@@ -182,8 +197,22 @@ pub fn check_unmixed(kinds: impl IntoIterator<Item = Kind>) -> Result<()> {
     }
 }
 
-/// `kinds` are those of each input's columns. A text would be read as a time in UTC.
-pub fn check_union(inputs: &[&LogicalPlan], kinds: &[Vec<Kind>]) -> Result<()> {
+/// Refuses the nodes that would compute in UTC. `kinds` are those of each input's columns.
+pub fn check_node(node: &LogicalPlan, kinds: &[Vec<Kind>]) -> Result<()> {
+    match node {
+        LogicalPlan::Union(_) => check_union(&node.inputs(), kinds),
+        LogicalPlan::TableScan(scan)
+            if ["generate_series()", "range()"].contains(&scan.table_name.table())
+                && node.schema().field(0).data_type().is_temporal() =>
+        {
+            plan_err!("{SERIES_NEEDS_UTC}")
+        }
+        _ => Ok(()),
+    }
+}
+
+/// A text would be read as a time in UTC.
+fn check_union(inputs: &[&LogicalPlan], kinds: &[Vec<Kind>]) -> Result<()> {
     let kind_at = |input: usize, column: usize| match inputs[input]
         .schema()
         .field(column)
@@ -195,6 +224,24 @@ pub fn check_union(inputs: &[&LogicalPlan], kinds: &[Vec<Kind>]) -> Result<()> {
     };
     (0..kinds[0].len())
         .try_for_each(|column| check_unmixed((0..inputs.len()).map(|input| kind_at(input, column))))
+}
+
+/// Whether the length of the call's frame depends on the zone.
+fn has_range_of_days(call: &WindowFunctionParams, operands: &[Operand]) -> bool {
+    let (frame, order) = (
+        &call.window_frame,
+        operands.get(call.args.len() + call.partition_by.len()),
+    );
+    let has_days = |bound: &WindowFrameBound| match bound {
+        WindowFrameBound::Preceding(offset) | WindowFrameBound::Following(offset) => matches!(
+            offset.cast_to(&DataType::Interval(IntervalUnit::MonthDayNano)),
+            Ok(ScalarValue::IntervalMonthDayNano(Some(span))) if (span.months, span.days) != (0, 0)
+        ),
+        WindowFrameBound::CurrentRow => false,
+    };
+    frame.units == WindowFrameUnits::Range
+        && order.is_some_and(is_instant)
+        && (has_days(&frame.start_bound) || has_days(&frame.end_bound))
 }
 
 fn is_instant(operand: &Operand) -> bool {
