@@ -12,6 +12,7 @@ pub struct Config {
     pub(crate) application: String,
     pub(crate) state_dir: PathBuf,
     pub(crate) dead_letters: Option<String>,
+    pub(crate) late_records: Option<String>,
     pub(crate) cache_bytes: usize,
     pub(crate) commit_interval: Duration,
     pub(crate) uses_event_time: bool,
@@ -31,6 +32,7 @@ impl Config {
             application: application.into(),
             state_dir: "klamm-state".into(),
             dead_letters: None,
+            late_records: None,
             cache_bytes: 32 << 20,
             commit_interval: Duration::from_millis(10),
             uses_event_time: true,
@@ -55,6 +57,20 @@ impl Config {
     pub fn dead_letters(mut self, topic: impl Into<String>) -> Config {
         self.dead_letters = Some(topic.into());
         self
+    }
+
+    /// Copies an input record to this topic if it is [late](crate::Counters::late). By default it is only counted.
+    ///
+    /// Every record then takes its whole input record through repartition topics, and [`combine`](crate::Stream::combine) no longer
+    /// mixes such records. The results of timers, windows that close and a [`MapProcessor`](crate::MapProcessor) have no input record.
+    pub fn late_records(mut self, topic: impl Into<String>) -> Config {
+        self.late_records = Some(topic.into());
+        self
+    }
+
+    /// The topics for the records that are set aside.
+    pub(crate) fn side_topics(&self) -> impl Iterator<Item = &String> {
+        self.dead_letters.iter().chain(&self.late_records)
     }
 
     /// How much state the instance keeps in memory: 32 MiB by default.

@@ -129,3 +129,27 @@ fn a_producers_outage_makes_no_record_late() {
         server.await_status(json!({"name": name, "late": 0}));
     }
 }
+
+#[test]
+#[ignore = "needs `cargo build -p klamm-sql`"]
+fn late_records_are_kept_as_they_were_written() {
+    let server = Server::start();
+    server.fill("t", &minutes(&[0, 1, 200]));
+    server.run(
+        "CREATE STREAM hours WITH (grace = '0s') AS
+         SELECT hop(n, '1 hour', '30 minutes') AS start, count(*) AS c FROM t GROUP BY start;
+         ALTER QUERY hours SET (late_records = 'late')",
+    );
+    let _worker = server.worker("state");
+    server.await_rows("SELECT c FROM hours", &["2", "2"]);
+
+    let line = json!({"n": 45 * MINUTE, "unused": "text"}).to_string();
+    server.write([record("t", &line).timestamp(Timestamp(7))].into_iter());
+    // It is late for two windows.
+    server.await_status(json!({"name": "hours", "late": 2}));
+    server.await_rows(
+        "SELECT n, unused, _headers['__streams.errors.offset'], _headers['__streams.errors.timestamp'] FROM late",
+        &["2700000,text,3,7"],
+    );
+    server.await_rows("SELECT cardinality(_headers) FROM hours", &["0", "0"]);
+}

@@ -228,6 +228,11 @@ fn underlying(kind: &DataType) -> Result<DataType> {
         DataType::Decimal256(_, scale) => DataType::Decimal128(DECIMAL_DIGITS_MAX, *scale),
         DataType::LargeUtf8 | DataType::Utf8View => DataType::Utf8,
         DataType::LargeBinary | DataType::BinaryView => DataType::Binary,
+        DataType::Interval(_) => {
+            return plan_err!(
+                "an interval can be a column only if it is the difference of two times: for its seconds, select extract(epoch FROM …)"
+            );
+        }
         _ => return plan_err!("a column can't have the type {kind}: cast it to another"),
     })
 }

@@ -35,6 +35,8 @@ pub enum Type {
     Time,
     /// Microseconds since 1970, of an instant or a local time.
     Timestamp,
+    /// The microseconds between two times. Only the result of a continuous query has such a column.
+    Interval,
     /// With the type of its items.
     List(Box<Type>),
     /// Its keys are text.
@@ -251,6 +253,7 @@ impl Type {
             Type::Date => DataType::Date32,
             Type::Time => DataType::Time64(Microsecond),
             Type::Timestamp => DataType::Timestamp(Microsecond, None),
+            Type::Interval => DataType::Duration(Microsecond),
             Type::List(item) => DataType::new_list(item.to_arrow(), true),
             Type::Map(value) => {
                 let pair = vec![
@@ -263,6 +266,14 @@ impl Type {
                 )
             }
             Type::Struct(it) => DataType::Struct(it.fields.iter().map(Field::to_arrow).collect()),
+        }
+    }
+
+    /// Like [`Type::from_arrow`], for a whole column of a result.
+    pub fn of_result(kind: &DataType) -> Option<Type> {
+        match kind {
+            DataType::Duration(_) => Some(Type::Interval),
+            _ => Type::from_arrow(kind),
         }
     }
 

@@ -30,6 +30,9 @@ pub struct Options {
     /// The columns of the result's key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<Vec<String>>,
+    /// The topic for the records that are late.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub late_records: Option<String>,
     /// The number of the result's partitions.
     pub partitions: Option<i32>,
     /// Set by `INSERT INTO`.
@@ -74,10 +77,7 @@ impl Options {
                         .map_err(|_| anyhow!("consistent must be true or false"))?,
                 )
             }
-            "dead_letters" => {
-                self.dead_letters =
-                    Some(value.parse::<TopicName>().map_err(Error::msg)?.to_string())
-            }
+            "dead_letters" => self.dead_letters = Some(parse_topic(value)?),
             "format" => {
                 self.format = Some(
                     Encoding::from_str(value, true)
@@ -94,6 +94,7 @@ impl Options {
                         .collect(),
                 )
             }
+            "late_records" => self.late_records = Some(parse_topic(value)?),
             "partitions" => {
                 self.partitions = Some(
                     value
@@ -102,7 +103,7 @@ impl Options {
                 )
             }
             _ => bail!(
-                "there is no option {name}, only consistent, dead_letters, format, grace, idle_timeout, key and partitions"
+                "there is no option {name}, only consistent, dead_letters, format, grace, idle_timeout, key, late_records and partitions"
             ),
         }
         Ok(())
@@ -128,6 +129,9 @@ impl Display for Options {
                 .as_ref()
                 .filter(|_| is_own)
                 .map(|it| format!("key = '{}'", it.join(", ").replace('\'', "''"))),
+            self.late_records
+                .as_ref()
+                .map(|topic| format!("late_records = '{topic}'")),
             self.partitions.map(|it| format!("partitions = {it}")),
         ];
         match Vec::from_iter(options.into_iter().flatten()).join(", ") {
@@ -149,6 +153,10 @@ impl Display for Target {
             false => write!(f, "\"{}\" ({})", self.topic, columns.join(", ")),
         }
     }
+}
+
+fn parse_topic(name: &str) -> Result<String> {
+    Ok(name.parse::<TopicName>().map_err(Error::msg)?.to_string())
 }
 
 /// Takes `10s` as well as `1 minute`.

@@ -6,7 +6,7 @@ use anyhow::{Context, Result, bail, ensure};
 use klamm_inspect::queries::State;
 use klamm_model::Operation;
 use klamm_serdes::{NewSchema, SerdesError};
-use klamm_sql_language::{Create, Kind, Options, Select, Sources};
+use klamm_sql_language::{Create, Dialect, Kind, Options, Select, Sources};
 use klamm_sql_planner::{Definition, Plan};
 use tokio::time::{Instant, sleep};
 
@@ -15,6 +15,7 @@ use super::journal::new_topic;
 
 /// With event times, retention would delete the results of old input at once.
 const TIME_OF_WRITING: (&str, &str) = ("message.timestamp.type", "LogAppendTime");
+const NEVER_LATE: &str = "without a grace no record is late, so the query needs no late_records";
 /// How long `PAUSE` and `DROP` wait for the workers.
 const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -110,7 +111,11 @@ impl Catalog {
             source.written_by = self.describe_writers(source).await?;
         }
         let plan = Plan::new(kind, select, sources, options).await?;
-        self.check_dead_letters(options, name, sources).await?;
+        ensure!(
+            options.late_records.is_none() || options.grace.is_some(),
+            NEVER_LATE
+        );
+        self.check_side_topics(options, name, sources).await?;
         for source in sources.values() {
             self.cluster.require(Operation::Read, &source.topic).await?;
         }
@@ -136,7 +141,7 @@ impl Catalog {
     /// Sets the options that `changed` has, and keeps the others.
     pub async fn alter(&mut self, name: &str, changed: &Options) -> Result<()> {
         let query = self.get(name)?;
-        self.check_dead_letters(changed, query.topic(), &query.sources)
+        self.check_side_topics(changed, query.topic(), &query.sources)
             .await?;
         ensure!(
             changed.partitions.is_none(),
@@ -152,6 +157,15 @@ impl Catalog {
                 changed.grace.is_none() || options.grace.is_some(),
                 "a query without a grace can't get one: create another"
             );
+            if changed.late_records.is_some() {
+                ensure!(options.grace.is_some(), NEVER_LATE);
+                // A worker of that release would ignore the option.
+                ensure!(
+                    query.dialect == Dialect::Current,
+                    "a query from an earlier release can't keep late records: create it again"
+                );
+                options.late_records.clone_from(&changed.late_records);
+            }
             options.grace = changed.grace.or(options.grace);
             options.idle_timeout = changed.idle_timeout.or(options.idle_timeout);
             options.dead_letters = changed.dead_letters.clone().or(options.dead_letters.take());
@@ -271,19 +285,19 @@ impl Catalog {
         Ok(())
     }
 
-    async fn check_dead_letters(
+    async fn check_side_topics(
         &self,
         options: &Options,
         result: &str,
         sources: &Sources,
     ) -> Result<()> {
-        let Some(topic) = &options.dead_letters else {
-            return Ok(());
-        };
-        ensure!(
-            topic != result && sources.values().all(|it| it.topic != *topic),
-            "dead letters need a topic of their own"
-        );
-        self.cluster.require(Operation::Write, topic).await
+        for topic in options.dead_letters.iter().chain(&options.late_records) {
+            ensure!(
+                topic != result && sources.values().all(|source| source.topic != *topic),
+                "the query reads or writes {topic}, but dead letters and late records need a topic of their own"
+            );
+            self.cluster.require(Operation::Write, topic).await?;
+        }
+        Ok(())
     }
 }

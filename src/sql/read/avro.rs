@@ -9,7 +9,7 @@ use klamm_schema::avro::{AvroJson, AvroSchema};
 use klamm_sql_data::{Field, Struct, Type, Value};
 use klamm_value::Scalar;
 
-use super::markers::ORIGINAL_NAME;
+use super::markers::{ORIGINAL_NAME, SQL_TYPE};
 use super::{Nesting, json, logical};
 
 /// For the reader's errors, whose places aren't used: a [`Fault`] collects its own.
@@ -55,8 +55,12 @@ fn translate(name: &str, types: &Types, id: TypeId, nesting: &mut Nesting<TypeId
         }
         Kind::Record(record) => nesting.enter(id, |nesting| {
             Type::of_fields(record.fields.iter().flat_map(|(name, it)| {
-                translate(column_name(name, it), types, it.field_type, nesting)
-                    .with_former_name(former_name(it))
+                let name = column_name(name, it);
+                let column = match property(it, SQL_TYPE) {
+                    Some("interval") => Field::new(name, Type::Interval),
+                    _ => translate(name, types, it.field_type, nesting),
+                };
+                column.with_former_name(former_name(it))
             }))
         }),
     };
@@ -64,11 +68,11 @@ fn translate(name: &str, types: &Types, id: TypeId, nesting: &mut Nesting<TypeId
 }
 
 fn column_name<'a>(name: &'a str, field: &'a model::Field) -> &'a str {
-    field
-        .properties
-        .get(ORIGINAL_NAME)
-        .and_then(|it| it.as_text())
-        .unwrap_or(name)
+    property(field, ORIGINAL_NAME).unwrap_or(name)
+}
+
+fn property<'a>(field: &'a model::Field, name: &str) -> Option<&'a str> {
+    field.properties.get(name)?.as_text()
 }
 
 fn former_name(field: &model::Field) -> Option<&str> {

@@ -8,7 +8,7 @@ use datafusion::arrow::datatypes::{Date32Type, Decimal128Type, Time64Microsecond
 use indexmap::IndexMap;
 use klamm_connect::{Schema, Type as Stored};
 use klamm_converters::{Converted, Fault, base64, part_of, read_logical};
-use klamm_sql_data::{Field, Struct, Type, Value};
+use klamm_sql_data::{Field, Struct, Type, Value, parse_interval};
 use klamm_value::json::Lexer;
 
 use super::logical;
@@ -286,6 +286,7 @@ fn parse_string(text: &str, kind: &Type) -> Option<Value<'static>> {
         Type::Bytes => Value::bytes(text.as_bytes()),
         Type::Date => Value::Integer(Date32Type::parse(text)?.into()),
         Type::Time => Value::Integer(Time64MicrosecondType::parse(text)?),
+        Type::Interval => Value::Integer(parse_interval(text)?),
         Type::Timestamp => parse_timestamp(text)
             .map(Value::Integer)
             .or_else(|| parse_number(text, kind))?,

@@ -6,7 +6,7 @@ pub const TABLE_NAMESPACE: &str = "klamm.sql.table.";
 pub const STREAM_NAMESPACE: &str = "klamm.sql.stream.";
 /// The property with a column's name, if Avro doesn't allow that.
 pub const ORIGINAL_NAME: &str = "klamm.sql.name";
-/// The keyword with a [`Type`](klamm_sql_data::Type) that JSON Schema lacks. A timestamp with it is a local time.
+/// The keyword with a [`Type`](klamm_sql_data::Type) that JSON Schema or Avro lacks. A timestamp with it is a local time.
 pub const SQL_TYPE: &str = "klamm.sql.type";
 
 /// Whether a record of this name is a continuous query's result.

@@ -194,6 +194,9 @@ fn converted(values: &ArrayRef, column: Option<&data::Field>) -> Result<ArrayRef
         Some(Type::Bytes) if values.logical_null_count() < values.len() => {
             bail!("it is binary: write such records with klamm produce")
         }
+        Some(Type::Interval) if values.logical_null_count() < values.len() => {
+            bail!("it is an interval, which only a continuous query can write")
+        }
         Some(kind)
             if values.data_type().is_null()
                 || (own == Type::Text && !kind.to_arrow().is_nested()) =>

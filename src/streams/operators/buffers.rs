@@ -72,7 +72,7 @@ impl<K: Clone + Send + 'static, V: Clone + Send + 'static> Stream<K, V> {
         let (results, out) = self.with_same_keys();
         let buffer = self.add_totals(out.clone());
         self.attach(move |record, context| {
-            let headers = context.headers();
+            let headers = context.headers_in(buffer);
 
             let totals: &mut Totals<K, W> = context.buffer(buffer);
             let entry = totals.by_key.entry(record.key);
@@ -102,7 +102,7 @@ impl<K: Clone + Send + 'static, V: Clone + Send + 'static> Stream<K, V> {
         let (results, out) = self.with_same_keys();
         let buffer = self.add_totals(out.clone());
         self.attach(move |record, context| {
-            let headers = context.headers();
+            let headers = context.headers_in(buffer);
             let chunks: &mut Totals<K, Vec<u8>> = context.buffer(buffer);
             let entry = chunks.by_key.entry(record.key);
             let (index, chunk) = (entry.index(), entry.or_default());
@@ -152,7 +152,7 @@ impl<K: Clone + Send + 'static, V: Clone + Send + 'static> Stream<K, V> {
         let at_commit = flush.clone();
         let buffer = self.add_buffer(move |buffer, context| at_commit(buffer, context));
         self.attach(move |record, context| {
-            let headers = context.headers();
+            let headers = context.headers_in(buffer);
             let batch: &mut Batch<K, V> = context.buffer(buffer);
             batch.push((record.value, (record.key, record.timestamp.0, headers)));
             match batch.len() {

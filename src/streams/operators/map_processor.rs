@@ -148,7 +148,7 @@ impl<P: MapProcessor> MapScope<'_, '_, P> {
     /// The same with another time.
     pub fn emit_at(&mut self, time: Timestamp, value: P::Output) -> Result {
         let result = Record::new(self.key.clone(), value, time.0.clamp(0, TIMESTAMP_MAX));
-        self.operator.out.emit(result, self.context)
+        (self.context).without_copy(|context| self.operator.out.emit(result, context))
     }
 
     /// Leaves the rest of a large job for another call of [`MapProcessor::process`], which gets this value and

@@ -178,7 +178,7 @@ async fn prepare(client: &Client, plan: Arc<Plan>, config: Config) -> Result<Top
             (ids[id], layout.partitions[id]) = (topic.id, count(&topic));
         }
     }
-    if let Some(topic) = &layout.config.dead_letters {
+    for topic in layout.config.side_topics() {
         ensure(&admin, topic, 1, &[]).await?;
     }
     for stage in plan.stages() {
@@ -204,23 +204,16 @@ async fn prepare(client: &Client, plan: Arc<Plan>, config: Config) -> Result<Top
 }
 
 fn check_names(layout: &Layout) -> Result {
-    let Config {
-        application,
-        dead_letters,
-        ..
-    } = &layout.config;
+    let application = &layout.config.application;
     let is_allowed = |char: char| char.is_ascii_alphanumeric() || "._-".contains(char);
     if !application.chars().all(is_allowed) || application.trim_matches('.').is_empty() {
         return Err(Error::Invalid(format!(
             "the application's name {application:?} must consist of ASCII letters, digits, '.', '_' and '-'"
         )));
     }
-    match dead_letters
-        .as_ref()
-        .filter(|it| layout.source(it).is_some())
-    {
+    match (layout.config.side_topics()).find(|topic| layout.source(topic).is_some()) {
         Some(topic) => Err(Error::Invalid(format!(
-            "{topic} can't be both an input and the topic for dead letters"
+            "{topic} can't be both an input and the topic for dead letters or late records"
         ))),
         None => Ok(()),
     }

@@ -1,10 +1,12 @@
 //! [`Context`]: all that an operator can see and change.
 
 use std::fmt::Display;
+use std::ops::Range;
 
 use klamm_record::{Header, RecordView};
 use serde::Serialize;
 
+use super::input_copy::{COPY_HEADER, InputCopy};
 use super::outbox::{Outgoing, Span};
 use super::{BufferId, Destination, Layout, NO_TIME, Outbox, SourceId, State, StoreId};
 use crate::state::codec::{KEY_BYTES_MAX, NIL};
@@ -35,6 +37,8 @@ pub struct Context<'a> {
     headers: Headers,
     expiries_left: usize,
     is_dead_letter: bool,
+    /// Whether results carry a copy of their input record.
+    carries_copy: bool,
 }
 
 /// What is counted and logged.
@@ -57,6 +61,7 @@ impl<'a> Context<'a> {
             headers: Headers::new(),
             expiries_left: EXPIRIES_PER_STEP,
             is_dead_letter: false,
+            carries_copy: layout.config.late_records.is_some(),
         }
     }
 
@@ -73,26 +78,72 @@ impl<'a> Context<'a> {
     /// The headers for a result that is sent later.
     #[inline]
     pub fn headers(&self) -> Headers {
-        match self
-            .origin
-            .map_or(self.headers.is_empty(), |(_, raw)| raw.headers.is_empty())
-        {
+        let has_none =
+            (self.origin).map_or(self.headers.is_empty(), |(_, raw)| raw.headers.is_empty());
+        match has_none && !self.carries_copy {
             true => Headers::new(),
             false => self.copy_headers(),
         }
     }
 
+    /// The same for a result that waits in a buffer. A buffer mixes records, so with a copy it is flushed before the next one.
+    #[inline]
+    pub fn headers_in(&mut self, buffer: BufferId) -> Headers {
+        let headers = self.headers();
+        if self.carries_copy && headers.iter().any(|(key, _)| key == COPY_HEADER) {
+            self.state.buffers_with_copies.insert(buffer);
+        }
+        headers
+    }
+
     fn copy_headers(&self) -> Headers {
-        let Some((_, raw)) = self.origin else {
-            return self.headers.clone();
+        let mut headers = match self.origin {
+            None => self.headers.clone(),
+            Some((_, raw)) => (raw.headers.iter())
+                .filter(|header| !SCHEMA_HEADERS.contains(&header.key))
+                .map(|header| (header.key.into(), header.value.map(Vec::from)))
+                .collect(),
         };
-        let inherited = raw
-            .headers
-            .iter()
-            .filter(|it| !SCHEMA_HEADERS.contains(&it.key));
-        inherited
-            .map(|it| (it.key.into(), it.value.map(Vec::from)))
-            .collect()
+        headers.retain(|(key, _)| key != COPY_HEADER);
+        headers.extend(
+            self.encoded_copy()
+                .map(|copy| (COPY_HEADER.into(), Some(copy))),
+        );
+        headers
+    }
+
+    /// The input record from which the current record derives, if copies are carried.
+    fn encoded_copy(&self) -> Option<Vec<u8>> {
+        match self.origin {
+            _ if !self.carries_copy => None,
+            Some((source, raw)) if self.layout.plan.is_repartition(source) => {
+                let header = raw
+                    .headers
+                    .iter()
+                    .find(|header| header.key == COPY_HEADER)?;
+                header.value.map(Vec::from)
+            }
+            Some((source, raw)) => Some(self.copy_of(source, raw).encode()),
+            None => self
+                .headers
+                .iter()
+                .find(|(key, _)| key == COPY_HEADER)?
+                .1
+                .clone(),
+        }
+    }
+
+    fn copy_of(&self, source: SourceId, raw: &RecordView<'_>) -> InputCopy {
+        InputCopy::of(&self.layout.topics[source], self.state.partition, raw)
+    }
+
+    /// Passes on results that don't stand for the current input record.
+    #[inline]
+    pub fn without_copy(&mut self, work: impl FnOnce(&mut Self) -> Result) -> Result {
+        let outer = std::mem::take(&mut self.carries_copy);
+        let outcome = work(self);
+        self.carries_copy = outer;
+        outcome
     }
 
     /// Does work that doesn't belong to the record that is being processed.
@@ -212,24 +263,14 @@ impl<'a> Context<'a> {
         [key, value]: [Option<Span>; 2],
         timestamp: i64,
     ) {
-        let origin = self.origin.filter(|(_, raw)| !raw.headers.is_empty());
-        let held = self.headers.iter().map(|(key, value)| Header {
-            key,
-            value: value.as_deref(),
+        let start = self.add_inherited_headers([&key, &value]).start;
+        let is_internal = matches!(to, Destination::Repartition(_));
+        let copy = is_internal.then(|| self.encoded_copy()).flatten();
+        let copy = copy.iter().map(|bytes| Header {
+            key: COPY_HEADER,
+            value: Some(bytes),
         });
-        let held = self.outbox.add_headers(held);
-        let headers = origin.map_or(held, |(_, raw)| {
-            let is_changed = [(&key, raw.key), (&value, raw.value)]
-                .map(|(sent, read)| self.outbox.slice(sent) != read);
-            let is_outdated = |name| {
-                SCHEMA_HEADERS
-                    .into_iter()
-                    .zip(is_changed)
-                    .any(|it| it == (name, true))
-            };
-            let inherited = raw.headers.iter().filter(|it| !is_outdated(it.key));
-            self.outbox.add_headers(inherited)
-        });
+        let headers = start..self.outbox.add_headers(copy).end;
         self.outbox.records.push(Outgoing {
             to,
             partition,
@@ -240,7 +281,25 @@ impl<'a> Context<'a> {
         });
     }
 
-    /// Makes the record that is being processed a dead letter, with the headers of KIP-1034. Fails if there is no topic for that.
+    fn add_inherited_headers(&mut self, [key, value]: [&Option<Span>; 2]) -> Range<usize> {
+        let Some((_, raw)) = self.origin.filter(|(_, raw)| !raw.headers.is_empty()) else {
+            let held = self.headers.iter().filter(|(key, _)| key != COPY_HEADER);
+            return self.outbox.add_headers(held.map(|(key, value)| Header {
+                key,
+                value: value.as_deref(),
+            }));
+        };
+        let is_changed = [(key, raw.key), (value, raw.value)]
+            .map(|(sent, read)| self.outbox.slice(sent) != read);
+        let is_outdated = |name| {
+            let mut changes = SCHEMA_HEADERS.into_iter().zip(is_changed);
+            name == COPY_HEADER || changes.any(|change| change == (name, true))
+        };
+        let inherited = raw.headers.iter().filter(|header| !is_outdated(header.key));
+        self.outbox.add_headers(inherited)
+    }
+
+    /// Makes the record that is being processed a dead letter. Fails if there is no topic for that.
     pub fn reject(&mut self, reason: impl Display) -> Result {
         let printable = |char: char| if char.is_control() { ' ' } else { char };
         let reason: String = reason
@@ -254,55 +313,46 @@ impl<'a> Context<'a> {
                 "can't process the result of a window, timer or batch: {reason}"
             )));
         };
-        let (topic, partition, offset) = (
-            self.layout.topics[source].clone(),
-            self.state.partition,
-            raw.offset,
-        );
         if self.layout.config.dead_letters.is_none() {
             return Err(Error::Malformed {
-                topic,
-                partition,
-                offset,
+                topic: self.layout.topics[source].clone(),
+                partition: self.state.partition,
+                offset: raw.offset,
                 reason,
             });
         }
-        if std::mem::replace(&mut self.is_dead_letter, true) {
-            return Ok(());
+        if !std::mem::replace(&mut self.is_dead_letter, true) {
+            self.report(Anomaly::DeadLetter, &reason);
+            let record = self.copy_of(source, raw);
+            record.set_aside(Destination::DeadLetters, &reason, self.now, self.outbox);
         }
-        self.report(Anomaly::DeadLetter, &reason);
-        let details = [
-            ("__streams.errors.message", reason),
-            ("__streams.errors.topic", topic),
-            ("__streams.errors.partition", partition.to_string()),
-            ("__streams.errors.offset", offset.to_string()),
-        ];
-        let details = details.iter().map(|(key, value)| Header {
-            key,
-            value: Some(value.as_bytes()),
-        });
-        let raw: &RecordView<'_> = raw;
-        let letter = Outgoing {
-            to: Destination::DeadLetters,
-            partition: None,
-            key: raw.key.map(|it| self.outbox.add_bytes(it)),
-            value: raw.value.map(|it| self.outbox.add_bytes(it)),
-            headers: self.outbox.add_headers(raw.headers.iter().chain(details)),
-            timestamp: self.now,
-        };
-        self.outbox.records.push(letter);
         Ok(())
     }
 
+    /// Counts the current record as late, and keeps its input record if there is a topic for that.
     pub fn report_late(&mut self, id: StoreId, timestamp: i64) {
         let (layout, behind) = (self.layout, self.store(id).header.time - timestamp);
         let store = &layout.plan.stores[id].name;
-        self.report(
-            Anomaly::Late,
-            format_args!(
-                "it is {behind} ms behind the time of {store}, which its grace doesn't cover"
-            ),
+        let reason = format_args!(
+            "it is {behind} ms behind the time of {store}, which its grace doesn't cover"
         );
+        self.report(Anomaly::Late, reason);
+        let Some(record) = self
+            .encoded_copy()
+            .and_then(|bytes| InputCopy::decode(&bytes))
+        else {
+            return;
+        };
+        // A record can be late for several windows.
+        if self.state.last_kept.as_ref() != Some(&record.position) {
+            record.set_aside(
+                Destination::LateRecords,
+                &reason.to_string(),
+                self.now,
+                self.outbox,
+            );
+            self.state.last_kept = Some(record.position);
+        }
     }
 
     pub fn report(&mut self, anomaly: Anomaly, detail: impl Display) {

@@ -64,6 +64,7 @@ impl Layout {
             Destination::Output(id) => &self.plan.outputs[id].topic,
             Destination::Repartition(id) => &self.topics[id],
             Destination::Changelog(id) => &self.changelogs[id],
+            Destination::LateRecords => self.config.late_records.as_deref().unwrap_or_default(),
             Destination::DeadLetters => self.config.dead_letters.as_deref().unwrap_or_default(),
         }
     }

@@ -3,13 +3,14 @@
 mod context;
 mod counters;
 mod input;
+mod input_copy;
 mod layout;
 mod outbox;
 mod plan;
 mod time;
 
 use std::any::Any;
-
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use klamm_record::RecordView;
@@ -29,6 +30,7 @@ use crate::Result;
 use crate::state::{Cache, Section, Store};
 use context::Anomaly;
 use input::DecodedAhead;
+use input_copy::Position;
 use time::{Announcement, Bounds, InputTime, Progress};
 
 /// How often a task announces its progress. It is also how long the others have to notice that they are no longer idle.
@@ -71,6 +73,10 @@ pub struct State {
     /// Whether the buffers may have records.
     pub has_buffered: bool,
     buffers: Vec<Option<Box<dyn Any + Send>>>,
+    /// The buffers that hold a copy of the current input record.
+    buffers_with_copies: BTreeSet<BufferId>,
+    /// The last record that was kept for being late.
+    last_kept: Option<Position>,
     bounds: Vec<Bounds>,
     inputs: Vec<InputTime>,
     /// The last announcement in each repartition topic, and its time.
@@ -107,6 +113,8 @@ impl Task {
             // For `Stream::start_with`.
             has_buffered: !plan.buffers.is_empty(),
             buffers: plan.buffers.iter().map(|_| None).collect(),
+            buffers_with_copies: BTreeSet::new(),
+            last_kept: None,
             bounds: vec![Bounds::default(); plan.stores.len()],
             inputs: plan
                 .sources
@@ -188,7 +196,7 @@ impl Task {
                 self.state.needs_tick |= has_woken || self.delivery == Delivery::Immediate;
             }
         }
-        self.flush_if_full(now, outbox)
+        self.flush_if_due(now, outbox)
     }
 
     /// Passes on the records of all buffers.
@@ -198,7 +206,11 @@ impl Task {
         Ok(())
     }
 
-    fn flush_if_full(&mut self, now: i64, outbox: &mut Outbox) -> Result {
+    fn flush_if_due(&mut self, now: i64, outbox: &mut Outbox) -> Result {
+        while let Some(buffer) = self.state.buffers_with_copies.pop_first() {
+            let mut context = Context::new(&self.layout, &mut self.state, outbox, now);
+            (self.layout.plan.buffers[buffer].flush)(&mut context)?;
+        }
         match self.state.needs_flush {
             true => self.flush(now, outbox),
             false => Ok(()),
@@ -283,7 +295,7 @@ impl Task {
                 self.announce(id, lineage, now, outbox)?;
             }
         }
-        self.flush_if_full(now, outbox)
+        self.flush_if_due(now, outbox)
     }
 
     fn update_bounds(&mut self, id: StoreId, store: &StorePlan, now: i64) -> Result {

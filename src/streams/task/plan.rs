@@ -108,6 +108,7 @@ pub enum Destination {
     Repartition(SourceId),
     Changelog(StoreId),
     DeadLetters,
+    LateRecords,
 }
 
 impl Plan {

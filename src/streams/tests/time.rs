@@ -139,3 +139,32 @@ fn records_from_the_future_dont_keep_a_window_open() {
     });
     assert_eq!(Vec::from_iter(results), [1]);
 }
+
+#[test]
+fn a_late_record_is_kept_as_it_was_read() {
+    let config = Config::new("test").late_records("late");
+    let add = |sum: &mut u32, value| {
+        *sum += value;
+        size_of_val(sum)
+    };
+    let mut pipe = Pipe::with(config, |numbers| {
+        let totals = numbers.map(|_, value| (value % 2, value * 10)).combine(add);
+        let windows = totals.windows(Windows::tumbling(SECOND));
+        windows.count("counts").updates()
+    });
+    pipe.send("early", 1, 5000);
+    let send = |driver: &mut TestDriver| {
+        driver.send(&input(), "late", 3, 0)?;
+        driver.send(&input(), "in time", 5, 5001)
+    };
+    pipe.driver.in_one_commit(send).unwrap();
+    let kept = pipe
+        .driver
+        .read(&Topic::<String, u32>::new("late", Text, Json));
+    let kept = Vec::from_iter(
+        kept.unwrap()
+            .into_iter()
+            .map(|record| (record.key, record.value)),
+    );
+    assert_eq!(kept, [("late".into(), 3)]);
+}

@@ -78,14 +78,8 @@ impl Selected {
             !is_reserved && self.fields.iter().all(|it| it.name != name),
             "the result would have two columns {name}: give this one another name with AS"
         );
-        let kind = Type::from_arrow(kind).with_context(|| match kind {
-            DataType::Duration(_) | DataType::Interval(_) => {
-                format!(
-                    "a result can't hold the interval {name}: for its seconds, select \
-                     extract(epoch FROM …)"
-                )
-            }
-            _ => format!("a result has no type for {name}, which is {kind}: cast it"),
+        let kind = Type::of_result(kind).with_context(|| {
+            format!("a result has no type for {name}, which is {kind}: cast it")
         })?;
         self.fields.push(Field::new(name, kind));
         self.values.push(value);
@@ -179,7 +173,7 @@ impl Selected {
 
 /// Whether a cast keeps all of a value's parts.
 fn fits(value: &DataType, field: &Type) -> bool {
-    match (Type::from_arrow(value), field) {
+    match (Type::of_result(value), field) {
         (Some(Type::Bigint), Type::Double | Type::Decimal(..))
         | (Some(Type::Date), Type::Timestamp) => true,
         (Some(Type::Decimal(_, scale)), Type::Decimal(_, kept)) => scale <= *kept,

@@ -113,10 +113,7 @@ impl Definition {
         if self.waits_for_records() {
             config = config.wait_for_idle_partitions();
         }
-        options
-            .dead_letters
-            .iter()
-            .fold(config.idle_timeout(idle_timeout), Config::dead_letters)
+        set_aside(options, config.idle_timeout(idle_timeout))
     }
 
     /// Whether only records advance its event time, and never the wall clock.
@@ -170,4 +167,16 @@ impl Definition {
             self.select
         )
     }
+}
+
+/// Adds the topics for the records that a query can't use.
+pub(crate) fn set_aside(options: &Options, config: Config) -> Config {
+    let config = options
+        .dead_letters
+        .iter()
+        .fold(config, Config::dead_letters);
+    options
+        .late_records
+        .iter()
+        .fold(config, Config::late_records)
 }

@@ -17,8 +17,12 @@ async fn what_cannot_run_continuously_is_refused_with_the_reason() {
             "OVER",
         ),
         (
-            "TABLE out AS SELECT max(_timestamp) - min(_timestamp) AS d FROM t",
+            "TABLE out AS SELECT n * INTERVAL '1 month' AS d FROM t",
             "extract(epoch",
+        ),
+        (
+            "TABLE out WITH (format = protobuf) AS SELECT max(_timestamp) - min(_timestamp) AS d FROM t",
+            "needs Avro or JSON",
         ),
         (
             "TABLE out AS SELECT n FROM t WHERE _timestamp > now()",
@@ -229,11 +233,11 @@ async fn fields_that_the_sample_lacked_are_read_correctly_or_not_at_all() {
         .await
         .unwrap();
     assert_fails(
-        Rig::of(&[r#"a {"took": 9}"#]).drive(&plan, &sources, None),
+        Rig::of(&[r#"a {"took": 9}"#]).drive(&plan, &sources, &Default::default()),
         "offset 0 of t-0: field took",
     );
     assert_fails(
-        Rig::of(&[r#"a {"userId": 0}"#]).drive(&plan, &sources, None),
+        Rig::of(&[r#"a {"userId": 0}"#]).drive(&plan, &sources, &Default::default()),
         "by zero",
     );
 }

@@ -81,6 +81,46 @@ async fn compare(seed: u64) -> usize {
     expected.len()
 }
 
+/// The records that it keeps are exactly what the result lacks.
+#[tokio::test]
+async fn late_records_are_kept() {
+    const NO_GRACE: &str = "grace = '0s', late_records = 'late'";
+    let mut with_late_records = 0;
+    for seed in 0..SEEDS / 4 {
+        let mut random = Random(Rng::with_seed(seed));
+        let mut rig = Rig {
+            inputs: random.records(),
+            records_per_commit: random.0.usize(1..6).pow(2),
+        };
+        for (index, input) in rig.inputs.iter_mut().enumerate() {
+            input.key = index.to_string();
+        }
+        let rows = random.unchanging();
+        let select = match seed % 3 {
+            0 => random.aggregate(&rows, "k, tumble(t, '1s') AS t", "GROUP BY 1, 2"),
+            1 => random.aggregate(&rows, "k, session(t, '1s') AS t", "GROUP BY 1, 2"),
+            _ => random.over(&rows, "t", &FRAMES[..BACKWARD_FRAMES]),
+        };
+        let is_consistent = seed.is_multiple_of(4);
+        let statement = format!(
+            "CREATE STREAM out WITH (consistent = {is_consistent}, {NO_GRACE}) AS {select}"
+        );
+        let case = format!("seed {seed}: {statement}");
+        let written = rig.continuously(&statement).await.expect(&case);
+        let all = rig.inputs.len();
+        rig.inputs
+            .retain(|input| !written.late_keys.contains(&input.key));
+        assert_eq!(all - rig.inputs.len(), written.late_keys.len(), "{case}");
+        assert_eq!(
+            written.rows,
+            rig.once(&select).await.expect(&case),
+            "{case}"
+        );
+        with_late_records += u64::from(written.late > 0);
+    }
+    assert!(with_late_records > SEEDS / 8, "{with_late_records}");
+}
+
 /// Each of its queries has the columns `k`, `n`, `x` and `t`, so any can read any other.
 struct Random(Rng);
 

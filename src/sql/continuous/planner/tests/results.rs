@@ -100,3 +100,19 @@ async fn a_streams_key_keeps_local_times_and_refuses_tombstones() {
         [Some(r#"{"local":"2026-01-31T13:00:00"}"#.into())]
     );
 }
+
+#[tokio::test]
+async fn the_difference_of_two_times_stays_an_interval() {
+    let rig = Rig::of(&[
+        r#"a {"k": 1, "t": "2026-01-31T12:00:00Z"}"#,
+        r#"a {"k": 1, "t": "2026-03-02T12:01:30.25Z"}"#,
+        r#"a {"k": 2, "t": "2026-01-31T12:00:00Z"}"#,
+        r#"a {"k": 3, "t": null}"#,
+    ]);
+    let select = "SELECT k, max(t) - min(t) AS took, min(t) - max(t) AS back FROM t GROUP BY k";
+    for format in ["avro", "json"] {
+        let create = format!("CREATE TABLE out WITH (format = {format}) AS {select}");
+        let written = rig.continuously(&create).await.unwrap();
+        assert_eq!(written.rows, rig.once(select).await.unwrap(), "{format}");
+    }
+}

@@ -13,7 +13,7 @@ use klamm_record::{Batch, BatchBuilder, BatchRecords, Codec, ProducerStamp};
 use klamm_schema::{Schema, SchemaIdentifier};
 use klamm_serdes::RegistryClient;
 use klamm_sql_data::batch_of;
-use klamm_sql_language::{self as language, Kind, Select, Sources, Statement};
+use klamm_sql_language::{self as language, Kind, Options, Select, Sources, Statement};
 use klamm_sql_output::json_object;
 use klamm_sql_read::{Decoder, Schemas, Source};
 use klamm_sql_topology::{Destination, SchemaIds};
@@ -21,6 +21,7 @@ use klamm_streams::format::{Ignored, Nullable, Raw, Text};
 use klamm_streams::{Config, TestDriver, Topic};
 
 use crate::Plan;
+use crate::definition::set_aside;
 
 const SCHEMA_ID: u32 = 7;
 
@@ -44,6 +45,8 @@ pub struct Written {
     pub keys: Vec<Option<String>>,
     pub dead_letters: Vec<String>,
     pub late: u64,
+    /// The keys of the records that were kept for being late.
+    pub late_keys: Vec<String>,
 }
 
 impl Rig {
@@ -99,7 +102,7 @@ impl Rig {
         };
         let sources = self.sources(&create.select).await?;
         let plan = Plan::new(create.kind, &create.select, &sources, &create.options).await?;
-        let mut driver = self.drive(&plan, &sources, create.options.dead_letters.as_deref())?;
+        let mut driver = self.drive(&plan, &sources, &create.options)?;
         driver.wait(Duration::from_secs(86_400))?;
 
         let results = driver.read(&Topic::new("out", Nullable(Text), Nullable(Raw)))?;
@@ -132,29 +135,27 @@ impl Rig {
                 .map(|it| it.value)
                 .collect(),
             late: driver.counters().late,
+            late_keys: (driver
+                .read(&Topic::new("late", Text, Nullable(Raw)))?
+                .into_iter())
+            .map(|record| record.key)
+            .collect(),
         })
     }
 
-    pub fn drive(
-        &self,
-        plan: &Plan,
-        sources: &Sources,
-        dead_letters: Option<&str>,
-    ) -> Result<TestDriver> {
+    pub fn drive(&self, plan: &Plan, sources: &Sources, options: &Options) -> Result<TestDriver> {
         let destination = Destination {
             topic: "out",
             schema_ids: SchemaIds {
                 key: None,
                 value: SCHEMA_ID,
             },
-            dead_letters,
+            dead_letters: options.dead_letters.as_deref(),
             failed_rows: Arc::default(),
             kept_partitions: 0,
             drift: None,
         };
-        let config = dead_letters
-            .into_iter()
-            .fold(Config::new("test"), Config::dead_letters);
+        let config = set_aside(options, Config::new("test"));
         let mut driver = TestDriver::new(&plan.topology(&schemas(), &destination), config)?;
         let inputs = Vec::from_iter(
             self.inputs

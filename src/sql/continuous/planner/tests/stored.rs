@@ -25,7 +25,7 @@ const RECORDS: [&str; 2] = [
 
 async fn written(query: &Definition, topic: &str) -> Vec<String> {
     let mut driver = Rig::of(&RECORDS)
-        .drive(&query.plan().await.unwrap(), &query.sources, None)
+        .drive(&query.plan().await.unwrap(), &query.sources, &query.options)
         .unwrap();
     driver.log_changes().unwrap();
     let records = driver

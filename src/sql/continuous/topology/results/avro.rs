@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use klamm_sql_data::{Field, Float, Type, Value};
-use klamm_sql_read::ORIGINAL_NAME;
+use klamm_sql_data::{Field, Float, Type, Value, format_interval};
+use klamm_sql_read::{ORIGINAL_NAME, SQL_TYPE};
 use klamm_wire::varint;
 use serde_json::{Value as Json, json};
 
@@ -11,11 +11,15 @@ use super::{decimal_bytes, identifiers};
 
 pub fn record_schema(fields: &[Field], record: &str, local_times: &BTreeSet<String>) -> Json {
     let field = |(index, (Field { name, kind, .. }, allowed)): (_, (&Field, String))| {
-        let kind = nullable_schema(name, kind, &format!("{record}_{index}"), local_times);
-        match allowed == *name {
-            true => json!({"name": name, "type": kind, "default": null}),
-            false => json!({"name": allowed, "type": kind, "default": null, ORIGINAL_NAME: name}),
+        let schema = nullable_schema(name, kind, &format!("{record}_{index}"), local_times);
+        let mut field = json!({"name": allowed, "type": schema, "default": null});
+        if allowed != *name {
+            field[ORIGINAL_NAME] = json!(name);
         }
+        if *kind == Type::Interval {
+            field[SQL_TYPE] = json!(kind);
+        }
+        field
     };
     let fields = Vec::from_iter(
         fields
@@ -34,7 +38,7 @@ fn nullable_schema(field: &str, kind: &Type, record: &str, local_times: &BTreeSe
         Type::Boolean => json!("boolean"),
         Type::Bigint => json!("long"),
         Type::Double => json!("double"),
-        Type::Text | Type::Unknown => json!("string"),
+        Type::Text | Type::Unknown | Type::Interval => json!("string"),
         Type::Bytes => json!("bytes"),
         Type::Decimal(precision, scale) => {
             json!({"type": "bytes", "logicalType": "decimal", "precision": precision, "scale": scale})
@@ -68,6 +72,9 @@ fn write(value: &Value<'_>, kind: &Type, out: &mut Vec<u8>) {
     match (value, kind) {
         (Value::Null, _) => {}
         (Value::Boolean(it), _) => out.push((*it).into()),
+        (&Value::Integer(micros), Type::Interval) => {
+            varint::append_bytes(out, format_interval(micros).as_bytes())
+        }
         (Value::Integer(it), _) => varint::append(out, *it),
         (Value::Float(Float(it)), _) => out.extend(it.to_le_bytes()),
         (Value::Decimal(it), _) => varint::append_bytes(out, &decimal_bytes(*it)),

@@ -5,7 +5,7 @@ use std::io::Write;
 
 use datafusion::arrow::datatypes::{Decimal128Type, DecimalType};
 use klamm_connect::logical::DECIMAL;
-use klamm_sql_data::{Field, Float, Type, Value};
+use klamm_sql_data::{Field, Float, Type, Value, format_interval};
 use klamm_sql_read::SQL_TYPE;
 use serde_json::{Value as Json, json};
 
@@ -46,7 +46,7 @@ fn nullable_schema(field: &str, kind: &Type, local_times: &BTreeSet<String>) -> 
         Type::Timestamp if !local_times.contains(field) => {
             ("string", r#","format":"date-time""#.into())
         }
-        Type::Time | Type::Timestamp => ("string", exact()),
+        Type::Time | Type::Timestamp | Type::Interval => ("string", exact()),
         Type::List(item) => ("array", format!(r#","items":{}"#, inner(item))),
         Type::Map(value) => (
             "object",
@@ -129,6 +129,7 @@ fn write_scalar(value: &Value<'_>, kind: &Type, out: &mut Vec<u8>) {
         (&Value::Integer(time), Type::Date) => write!(out, "\"{}\"", civil_time(time, kind).date()),
         (&Value::Integer(time), Type::Time) => write!(out, "\"{}\"", civil_time(time, kind).time()),
         (&Value::Integer(time), Type::Timestamp) => write!(out, "\"{}Z\"", civil_time(time, kind)),
+        (&Value::Integer(micros), Type::Interval) => write!(out, "\"{}\"", format_interval(micros)),
         (&Value::Decimal(it), &Type::Decimal(_, scale)) => {
             out.write_all(Decimal128Type::format_decimal(it, u8::MAX, scale).as_bytes())
         }

@@ -65,6 +65,11 @@ impl File {
                 Some("google/protobuf/timestamp"),
             ),
             Type::Struct(it) => return self.add_message(&message, &it.fields).map(|()| message),
+            Type::Interval => {
+                bail!(
+                    "{field} is an interval, which needs Avro or JSON: for its seconds, select extract(epoch FROM …)"
+                )
+            }
             Type::List(_) | Type::Map(_) => {
                 bail!("{field} has a list or a map directly in another, which Protobuf can't hold")
             }
