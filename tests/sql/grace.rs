@@ -144,7 +144,7 @@ fn late_records_are_kept_as_they_were_written() {
     server.await_rows("SELECT c FROM hours", &["2", "2"]);
 
     let line = json!({"n": 45 * MINUTE, "unused": "text"}).to_string();
-    server.write([record("t", &line).timestamp(Timestamp(7))].into_iter());
+    server.write([record("t", &line).timestamp(Timestamp(7))]);
     // It is late for two windows.
     server.await_status(json!({"name": "hours", "late": 2}));
     server.await_rows(

@@ -39,7 +39,10 @@ fn a_repeatable_read_never_shows_postgresql_clients_later_records() {
     );
 
     server
-        .klamm(["topic", "alter", "a", "--config", "cleanup.policy=compact"])
+        .klamm(
+            &["topic", "alter", "a", "--config", "cleanup.policy=compact"],
+            "",
+        )
         .stdout();
     let count = "SELECT count(*) FROM a";
     let ended = db.script(&[BEGIN, "SELECT 1 FROM b LIMIT 0", &insert("a"), count, count]);
