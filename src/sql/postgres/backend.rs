@@ -113,7 +113,12 @@ impl Backend {
                     Translated::OfTopics(select) => {
                         self.run(&Statement::Select(select, query.emit)).await?
                     }
-                    Translated::OfCatalog(query) => Answer::Rows(query.run(&self.session).await?),
+                    Translated::OfCatalog(query) => {
+                        if let Some(view) = &self.session.view {
+                            view.start(&self.session.cluster).await?;
+                        }
+                        Answer::Rows(query.run(&self.session).await?)
+                    }
                 }
             }
             Command::Own(statement) if tag_of_change(statement).is_none() => {
@@ -155,6 +160,7 @@ impl Backend {
             },
             Command::Begin(modes) => {
                 self.set_modes(modes, true)?;
+                self.variables.begin()?;
                 self.is_in_transaction = true;
                 "BEGIN"
             }
@@ -164,13 +170,21 @@ impl Backend {
             Command::Close(None) => "CLOSE CURSOR ALL",
             Command::Close(_) => "CLOSE CURSOR",
             Command::Commit => {
+                self.variables.commit();
                 self.is_in_transaction = false;
                 "COMMIT"
             }
             Command::Rollback => {
+                self.variables.roll_back();
                 self.is_in_transaction = false;
                 "ROLLBACK"
             }
+            Command::Savepoint(name) => {
+                self.variables.add_savepoint(name);
+                "SAVEPOINT"
+            }
+            Command::Release(name) => self.variables.release(name).map(|()| "RELEASE")?,
+            Command::RollbackTo(name) => self.variables.roll_back_to(name).map(|()| "ROLLBACK")?,
             Command::Set {
                 name,
                 value,
@@ -197,16 +211,40 @@ impl Backend {
             | Command::Declare(..)
             | Command::Fetch(..) => "",
         };
-        if !self.is_in_transaction {
-            self.variables.end_transaction();
-        }
-        let is_repeatable =
-            self.is_in_transaction && self.variables.get(ISOLATION)?.1 == REPEATABLE_READ;
-        self.session.view = is_repeatable.then(|| self.session.view.take().unwrap_or_default());
+        self.follow_isolation()?;
         Ok(Outcome {
             tag: tag.into(),
             notices: Vec::new(),
         })
+    }
+
+    /// Outside of `BEGIN`, a script or the messages up to a Sync are one transaction.
+    pub fn end_exchange(&mut self, has_failed: bool) {
+        match (self.is_in_transaction, has_failed) {
+            (true, _) => {}
+            (false, true) => self.variables.roll_back(),
+            (false, false) => self.variables.commit(),
+        }
+    }
+
+    fn follow_isolation(&mut self) -> Result<()> {
+        let is_repeatable = self.variables.get(ISOLATION)?.1 == REPEATABLE_READ;
+        let has_started = self
+            .session
+            .view
+            .as_ref()
+            .is_some_and(|view| view.has_started());
+        if self.is_in_transaction && has_started && !is_repeatable {
+            self.variables.set(ISOLATION, Some(REPEATABLE_READ), true)?;
+            bail!(
+                Code::InTransaction
+                    .with("the isolation level can't change after a transaction's first query")
+            );
+        }
+        let view = self.session.view.take();
+        self.session.view =
+            (self.is_in_transaction && is_repeatable).then(|| view.unwrap_or_default());
+        Ok(())
     }
 
     fn set_modes(&mut self, modes: &Modes, is_local: bool) -> Result<()> {

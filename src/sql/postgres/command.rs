@@ -1,6 +1,6 @@
 //! [`Command`]: Klamm's statements, and those with which drivers manage a connection.
 
-use anyhow::{Result, ensure};
+use anyhow::{Result, bail, ensure};
 use datafusion::sql::sqlparser::ast;
 use datafusion::sql::sqlparser::tokenizer::Token;
 use klamm_sql_language::{Emit, Input, Select, Statement, Target, parse_each};
@@ -33,7 +33,11 @@ pub enum Command {
     },
     Commit,
     Rollback,
-    /// It has no effect but its tag, since transactions hold no changes.
+    /// It holds only settings, since transactions change nothing else.
+    Savepoint(String),
+    Release(String),
+    RollbackTo(String),
+    /// It has no effect but its tag.
     Ignored(&'static str),
     /// Without a value it restores the default. A local one lasts until the transaction ends.
     Set {
@@ -134,7 +138,7 @@ fn command(input: &mut Input<'_>) -> Result<Command> {
     } else if input.skip("CLOSE") {
         Command::Close(
             (!input.skip("ALL"))
-                .then(|| cursor_name(input))
+                .then(|| folded_name(input))
                 .transpose()?,
         )
     } else if input.skip("UNLISTEN *") {
@@ -143,6 +147,10 @@ fn command(input: &mut Input<'_>) -> Result<Command> {
         declare(input)?
     } else if input.skip("FETCH") {
         fetch(input)?
+    } else if input.skip("MOVE") {
+        bail!(
+            Code::NotSupported.with("a cursor can't skip rows: use FETCH, or OFFSET in its query")
+        )
     } else if input.skip("COPY") {
         let (syntax, format) = copy::parse(input)?;
         Command::Copy(
@@ -160,13 +168,12 @@ fn command(input: &mut Input<'_>) -> Result<Command> {
 }
 
 fn declare(input: &mut Input<'_>) -> Result<Command> {
-    let name = cursor_name(input)?;
+    let name = folded_name(input)?;
     _ = (input.skip("INSENSITIVE"), input.skip("NO SCROLL"));
     ensure!(
         input.skip("CURSOR FOR") || input.skip("CURSOR WITHOUT HOLD FOR"),
         Code::NotSupported.with(
-            "a cursor only moves forward, and ends with its transaction: write \
-             DECLARE name CURSOR FOR query"
+            "a cursor can't be BINARY, SCROLL or WITH HOLD: write DECLARE name CURSOR FOR query"
         )
     );
     let (text, emit) = input.query();
@@ -193,10 +200,10 @@ fn fetch(input: &mut Input<'_>) -> Result<Command> {
     };
     ensure!(count != Some(0), only_forward());
     _ = input.skip("FROM") || input.skip("IN");
-    Ok(Command::Fetch(cursor_name(input)?, count))
+    Ok(Command::Fetch(folded_name(input)?, count))
 }
 
-fn cursor_name(input: &mut Input<'_>) -> Result<String> {
+fn folded_name(input: &mut Input<'_>) -> Result<String> {
     let name = input.parser.parse_identifier()?;
     Ok(if name.quote_style.is_some() {
         name.value
@@ -226,8 +233,12 @@ fn transaction_command(input: &mut Input<'_>) -> Result<Option<Command>> {
         "ROLLBACK" | "ABORT" if !input.skip("TO") => Command::Rollback,
         _ => {
             input.skip("SAVEPOINT");
-            input.name()?;
-            Command::Ignored(verb)
+            let name = folded_name(input)?;
+            match verb {
+                "SAVEPOINT" => Command::Savepoint(name),
+                "RELEASE" => Command::Release(name),
+                _ => Command::RollbackTo(name),
+            }
         }
     }))
 }

@@ -53,6 +53,13 @@ struct Portal {
     cursor: Option<Cursor>,
 }
 
+impl Portal {
+    /// Whether `DECLARE` has opened it.
+    fn is_cursor(&self) -> bool {
+        matches!(self.statement.command, Command::Declare(..)) && self.cursor.is_some()
+    }
+}
+
 impl Connection {
     pub fn new(backend: Backend, interrupts: Interrupts, writer: Writer) -> Connection {
         Connection {
@@ -82,7 +89,7 @@ impl Connection {
         loop {
             let request = match next {
                 None | Some(Request::Terminate(_)) => return Ok(false),
-                Some(Request::Sync(_)) => return Ok(true),
+                Some(Request::Sync(_)) => break,
                 Some(request) => request,
             };
             if !has_failed {
@@ -93,12 +100,14 @@ impl Connection {
                     has_failed = true;
                 }
                 if is_script {
-                    return Ok(true);
+                    break;
                 }
             }
             self.writer.flush_if_full().await?;
             next = self.interrupts.reader.next().await?;
         }
+        self.backend.end_exchange(has_failed);
+        Ok(true)
     }
 
     async fn report_readiness(&mut self) -> Result<()> {
@@ -209,6 +218,13 @@ impl Connection {
     }
 
     fn bind(&mut self, request: Bind) -> Result<()> {
+        ensure!(
+            !self
+                .portals
+                .get(&request.portal_name)
+                .is_some_and(Portal::is_cursor),
+            Code::DuplicateCursor.with("a cursor with this name is open already")
+        );
         self.portals.remove(&request.portal_name);
         self.make_room_for_portal()?;
         let statement = self.statement(&request.statement_name)?;
@@ -231,10 +247,8 @@ impl Connection {
 
     fn make_room_for_portal(&mut self) -> Result<()> {
         // A declared cursor stays until it is closed, since a client asks for rows until it gets none.
-        let is_declared =
-            |portal: &Portal| matches!(portal.statement.command, Command::Declare(..));
         self.portals.retain(|_, portal| {
-            is_declared(portal) || !portal.cursor.as_ref().is_some_and(Cursor::is_finished)
+            portal.is_cursor() || !portal.cursor.as_ref().is_some_and(Cursor::is_finished)
         });
         ensure!(
             self.portals.len() < PORTALS_MAX,
@@ -315,6 +329,10 @@ impl Connection {
                     .with("the result has other columns than when the statement was prepared")
             );
             portal.cursor = Some(Cursor::new(rows, current, portal.formats.clone())?);
+        }
+        // A `FETCH` may have asked for other formats.
+        if let Some(cursor) = &mut portal.cursor {
+            cursor.set_formats(portal.formats.clone())?;
         }
         Ok(portal.cursor.as_mut())
     }

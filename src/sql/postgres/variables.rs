@@ -14,6 +14,8 @@ pub const SERVER_VERSION: &str = concat!("14.0 (Klamm ", env!("CARGO_PKG_VERSION
 pub const READ_ONLY: &str = "transaction_read_only";
 pub const ISOLATION: &str = "transaction_isolation";
 pub const REPEATABLE_READ: &str = "repeatable read";
+/// Each has a default, and belongs to one transaction.
+const MODES: [&str; 2] = [READ_ONLY, ISOLATION];
 const TIME_ZONE: &str = "TimeZone";
 const UTC: &str = "UTC";
 const TIMEOUT: &str = "statement_timeout";
@@ -92,10 +94,19 @@ pub struct Variables {
     pub process_id: i32,
     /// From the client's first message.
     initial: Values,
-    current: Values,
+    /// What a rollback restores.
+    committed: Values,
+    changed: Changed,
+    savepoints: Vec<(String, Changed)>,
+    reported: Values,
+}
+
+/// The values within a transaction.
+#[derive(Clone, Default)]
+struct Changed {
+    session: Values,
     /// They last until the transaction ends.
     local: Values,
-    reported: Values,
 }
 
 impl Variables {
@@ -120,24 +131,24 @@ impl Variables {
                 variables.set(name, Some(value), false)?;
             }
         }
-        // The JDBC driver always sends its machine's zone. The server ignores it, and reports UTC.
-        for (name, value) in startup
-            .iter()
-            .filter(|(name, _)| find(name).is_ok() && *name != TIME_ZONE)
-        {
+        // The JDBC driver, which is known by this style, always sends its machine's zone. The server ignores it, and reports UTC.
+        if startup.get("DateStyle").is_some_and(|style| style == "ISO") {
+            startup.remove(TIME_ZONE);
+        }
+        for (name, value) in startup.iter().filter(|(name, _)| find(name).is_ok()) {
             variables.set(name, Some(value), false)?;
         }
-        variables.initial = variables.current.clone();
+        variables.commit();
+        variables.initial = variables.committed.clone();
         Ok(variables)
     }
 
     /// Its proper name, and its value.
     pub fn get(&self, name: &str) -> Result<(&'static str, &str)> {
         let (name, default, _) = find(name)?;
-        Ok(match self.local.get(name).or(self.current.get(name)) {
-            None if [READ_ONLY, ISOLATION].contains(name) => {
-                (name, self.get(&format!("default_{name}"))?.1)
-            }
+        let Changed { session, local } = &self.changed;
+        Ok(match local.get(name).or(session.get(name)) {
+            None if MODES.contains(name) => (name, self.get(&format!("default_{name}"))?.1),
             value => (name, value.map_or(default, |it| it)),
         })
     }
@@ -149,6 +160,7 @@ impl Variables {
     pub fn set(&mut self, name: &str, value: Option<&str>, is_local: bool) -> Result<()> {
         let (name, default, rule) = find(name)?;
         let value = value
+            .filter(|value| *name != TIME_ZONE || !value.eq_ignore_ascii_case("local"))
             .or(self.initial.get(name).map(|it| &**it))
             .unwrap_or(default);
         let simplified = |text: &str| {
@@ -172,7 +184,7 @@ impl Variables {
                 Code::NotSupported
                     .with("the isolation levels are READ COMMITTED and REPEATABLE READ")
             ),
-            (Rule::Zone, "utc" | "etcutc" | "gmt" | "0" | "0000" | "local") => UTC,
+            (Rule::Zone, "utc" | "etcutc" | "gmt" | "0" | "0000") => UTC,
             (Rule::Zone, _) => {
                 zone = zone_named(value)?;
                 zone.iana_name().unwrap_or(UTC)
@@ -180,22 +192,68 @@ impl Variables {
             (Rule::Duration, _) => duration(value).map(|_| value)?,
             (Rule::Anything, _) => value,
         };
-        self.local.remove(name);
-        let values = if is_local {
-            &mut self.local
+        let (value, Changed { session, local }) = (value.to_owned(), &mut self.changed);
+        local.remove(name);
+        let values = if is_local || MODES.contains(name) {
+            local
         } else {
-            &mut self.current
+            session
         };
-        values.insert(name, value.into());
+        values.insert(name, value);
         Ok(())
     }
 
     pub fn reset(&mut self) {
-        self.current = self.initial.clone();
+        self.changed.session = self.initial.clone();
+        self.changed.local.retain(|name, _| MODES.contains(name));
     }
 
-    pub fn end_transaction(&mut self) {
-        self.local.clear();
+    /// From now on, a change of the defaults no longer affects the transaction.
+    pub fn begin(&mut self) -> Result<()> {
+        for mode in MODES {
+            let value = self.get(mode)?.1.to_owned();
+            self.changed.local.insert(mode, value);
+        }
+        Ok(())
+    }
+
+    pub fn commit(&mut self) {
+        self.committed = std::mem::take(&mut self.changed.session);
+        self.roll_back();
+    }
+
+    pub fn roll_back(&mut self) {
+        self.changed = Changed {
+            session: self.committed.clone(),
+            local: Values::new(),
+        };
+        self.savepoints.clear();
+    }
+
+    pub fn add_savepoint(&mut self, name: &str) {
+        self.savepoints.push((name.into(), self.changed.clone()));
+    }
+
+    pub fn release(&mut self, savepoint: &str) -> Result<()> {
+        self.savepoints.truncate(self.position_of(savepoint)?);
+        Ok(())
+    }
+
+    pub fn roll_back_to(&mut self, savepoint: &str) -> Result<()> {
+        let position = self.position_of(savepoint)?;
+        self.savepoints.truncate(position + 1);
+        self.changed = self.savepoints[position].1.clone();
+        Ok(())
+    }
+
+    fn position_of(&self, savepoint: &str) -> Result<usize> {
+        let found = self
+            .savepoints
+            .iter()
+            .rposition(|(name, _)| name == savepoint);
+        Ok(found.ok_or_else(|| {
+            Code::UnknownSavepoint.with(format!("there is no savepoint {savepoint}"))
+        })?)
     }
 
     /// `None` for UTC.

@@ -41,12 +41,14 @@ struct Started {
 impl<'a> Query<'a> {
     /// Looks up the query's topics, and fixes the offsets up to which it reads them.
     pub async fn new(session: &'a Session, select: &'a Select) -> Result<Query<'a>> {
-        let mut inputs = session
-            .cluster
-            .look_up(select, session.settings.sample, session.cache.as_deref())
+        let (cluster, sample) = (&session.cluster, session.settings.sample);
+        let mut inputs = cluster
+            .look_up(select, sample, session.cache.as_deref())
             .await?;
-        if let Some(view) = &session.view {
-            view.restrict(&session.cluster, &mut inputs).await?;
+        if let Some(view) = &session.view
+            && view.restrict(cluster, &mut inputs).await?
+        {
+            cluster.resample(select, sample, &mut inputs).await?;
         }
         Ok(Query {
             session,

@@ -84,6 +84,27 @@ impl Cluster {
         Ok(inputs)
     }
 
+    /// Finds the columns of the topics whose records a query reads again, after their snapshots have changed.
+    pub async fn resample(
+        &self,
+        select: &Select,
+        sample_size: i64,
+        inputs: &mut Inputs,
+    ) -> Result<()> {
+        for (name, table) in &select.uses.tables {
+            if !inputs.sources[name].is_latest {
+                let topic = self.find_topic(&inputs.sources[name].topic).await?;
+                let source = self
+                    .add_input(inputs, &topic, table, sample_size, None)
+                    .await?;
+                inputs
+                    .sources
+                    .insert(name.clone(), select.uses.apply(table, source)?);
+            }
+        }
+        Ok(())
+    }
+
     async fn add_input(
         &self,
         inputs: &mut Inputs,

@@ -36,12 +36,25 @@ pub struct RepeatableView {
 }
 
 impl RepeatableView {
-    /// Takes the later records out of a query's inputs.
-    pub async fn restrict(&self, cluster: &Cluster, inputs: &mut Inputs) -> Result<()> {
-        let topics = self
-            .topics
+    /// Fixes the offsets, unless an earlier query has.
+    pub async fn start(&self, cluster: &Cluster) -> Result<()> {
+        self.topics(cluster).await.map(drop)
+    }
+
+    /// Whether the offsets are fixed.
+    pub fn has_started(&self) -> bool {
+        self.topics.initialized()
+    }
+
+    async fn topics(&self, cluster: &Cluster) -> Result<&BTreeMap<String, (TopicId, Extents)>> {
+        self.topics
             .get_or_try_init(|| extents_of_all(cluster))
-            .await?;
+            .await
+    }
+
+    /// Takes the later records out of a query's inputs. Returns whether there were any.
+    pub async fn restrict(&self, cluster: &Cluster, inputs: &mut Inputs) -> Result<bool> {
+        let (topics, mut has_later) = (self.topics(cluster).await?, false);
         for source in inputs.sources.values().filter(|source| !source.is_latest) {
             let (name, none) = (&source.topic, Extents::new());
             let (id, extents) = topics
@@ -66,13 +79,14 @@ impl RepeatableView {
             let slices: Arc<[Slice]> = slices
                 .filter(|_| id == source.topic_id)
                 .ok_or_else(|| Changed(name.clone()))?;
-            if slices == inputs.snapshots[name]
-                || cleanup_of(cluster, name).await? != Cleanup::Compaction
+            if slices != inputs.snapshots[name]
+                && cleanup_of(cluster, name).await? != Cleanup::Compaction
             {
                 inputs.snapshots.insert(name.clone(), slices);
+                has_later = true;
             }
         }
-        Ok(())
+        Ok(has_later)
     }
 
     /// For a query that is about to run. Fails if it might see other rows than an earlier query.
@@ -85,7 +99,7 @@ impl RepeatableView {
             match cleanup_of(cluster, topic).await? {
                 Cleanup::Retention => {}
                 Cleanup::Compaction => bail!(
-                    "a repeatable read can't read the records of {topic} again, since compaction may have removed some: use latest({topic})"
+                    "a repeatable read can't read the records of {topic} again, since compaction may have removed some: use latest({topic}), or READ COMMITTED"
                 ),
                 Cleanup::Unknown => bail!(
                     "to read {topic} again, a repeatable read needs the right DescribeConfigs on it, which shows whether it is compacted"

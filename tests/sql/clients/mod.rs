@@ -54,8 +54,8 @@ impl Listener {
         )
     }
 
-    /// Sends the commands over one connection, and goes on after an error.
-    fn script(&self, commands: &[&str]) -> Ended {
+    /// psql, which prints only the rows.
+    fn command(&self) -> Command {
         let mut psql = Command::new("psql");
         psql.args([
             "--no-psqlrc",
@@ -64,16 +64,18 @@ impl Listener {
             "--tuples-only",
             "--quiet",
         ]);
-        psql.args(commands.iter().flat_map(|command| ["--command", command]));
-        Ended(
-            psql.envs([
-                ("PGHOST", "127.0.0.1"),
-                ("PGHOSTADDR", "127.0.0.1"),
-                ("PGPORT", &self.port),
-            ])
-            .output()
-            .unwrap(),
-        )
+        psql.envs([
+            ("PGHOST", "127.0.0.1"),
+            ("PGHOSTADDR", "127.0.0.1"),
+            ("PGPORT", &self.port),
+        ]);
+        psql
+    }
+
+    /// Sends the commands over one connection, and goes on after an error.
+    fn script(&self, commands: &[&str]) -> Ended {
+        let arguments = commands.iter().flat_map(|command| ["--command", command]);
+        Ended(self.command().args(arguments).output().unwrap())
     }
 
     #[track_caller]

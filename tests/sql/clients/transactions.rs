@@ -30,6 +30,19 @@ fn a_repeatable_read_never_shows_postgresql_clients_later_records() {
     ];
     assert_eq!(db.script(&script).stdout(), "1\n1|1\n3|3\n");
 
+    // Neither the columns nor the level change later, and a system table counts as a first query.
+    let text = r#"\! psql -qX -c "INSERT INTO b (_value) VALUES ('{\"n\": \"text\"}')""#;
+    let lower = "SET TRANSACTION ISOLATION LEVEL READ COMMITTED";
+    let ended = db.script(&[
+        BEGIN,
+        "SELECT 1 FROM pg_class LIMIT 0",
+        text,
+        "SELECT sum(n) FROM b",
+        lower,
+    ]);
+    assert_eq!(ended.0.stdout, b"3\n");
+    assert_mentions(&ended.stderr(), &["can't change after"]);
+
     let latest = "SELECT n FROM latest(a)";
     let ended = db.script(&[BEGIN, latest, latest, &insert("a"), latest]);
     assert_eq!(ended.0.stdout, b"2\n2\n");
