@@ -3,6 +3,7 @@
 //! Windows last an hour, so the wall clock closes none of them by accident, however slow the machine is.
 
 use klamm::model::Timestamp;
+use klamm_harness::sql::assert_mentions;
 use serde_json::json;
 
 use crate::server::{Server, numbers, record};
@@ -140,6 +141,14 @@ fn late_records_are_kept_as_they_were_written() {
          SELECT hop(n, '1 hour', '30 minutes') AS start, count(*) AS c FROM t GROUP BY start;
          ALTER QUERY hours SET (late_records = 'late')",
     );
+    let refused = server.klamm(
+        &[
+            "sql",
+            &format!("CREATE TABLE other WITH (grace = '0s', late_records = 'hours') AS {COUNTS}"),
+        ],
+        "",
+    );
+    assert_mentions(&refused.stderr(), &["hours is the result of a query"]);
     let _worker = server.worker("state");
     server.await_rows("SELECT c FROM hours", &["2", "2"]);
 

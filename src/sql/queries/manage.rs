@@ -296,6 +296,11 @@ impl Catalog {
                 topic != result && sources.values().all(|source| source.topic != *topic),
                 "the query reads or writes {topic}, but dead letters and late records need a topic of their own"
             );
+            let mut queries = self.definitions.entries.values().flatten();
+            ensure!(
+                queries.all(|query| query.topic() != topic),
+                "{topic} is the result of a query, but dead letters and late records need a topic of their own"
+            );
             self.cluster.require(Operation::Write, topic).await?;
         }
         Ok(())
