@@ -21,6 +21,20 @@ const REPLACEMENTS: &[(&str, &str)] = &[
         "a subquery in this place",
     ),
     (
+        r"(?s)Physical plan does not support logical expression OuterReferenceColumn.*",
+        "this use of an outer query's column: write a join, and for the first rows of each group QUALIFY row_number() OVER (…) <= n",
+    ),
+    (
+        r"(?s)Dot access not supported.*",
+        "parentheses before a dot: write customer.name, or value['name']",
+    ),
+    (
+        r"^Arguments must be literals",
+        "a series in FROM takes constants: for other bounds, write SELECT unnest(generate_series(…))",
+    ),
+    (r"While expanding wildcard, ", ""),
+    (r" Did you mean '(check|as)_\w+'\?", ""),
+    (
         r"(?s)(Physical plan does not support logical expression \w+|Unsupported data type).*?( for function \w+.*)?$",
         "$1$2",
     ),

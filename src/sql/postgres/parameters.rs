@@ -9,7 +9,7 @@ use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::logical_expr::{self as logical, LogicalPlan};
 use datafusion::sql::sqlparser::ast::{self, Expr, Value};
 use klamm_sql_data::{DECIMAL_DIGITS_MAX, Field, TimeKind};
-use klamm_sql_language::{cells_of, fill, visit_expressions_mut};
+use klamm_sql_language::{arguments_of, cells_of, fill, visit_expressions_mut};
 use klamm_sql_postgres_values::{
     PgType, Scalar, read_array, read_as_text, read_bytes, split_array,
 };
@@ -57,6 +57,23 @@ impl Inference {
             } => {
                 self.types[index_of(expr)?].get_or_insert(PgType::named(&data_type.to_string())?);
             }
+            // Otherwise the start may be a regular expression.
+            Expr::Substring {
+                substring_from,
+                substring_for,
+                shorthand,
+                ..
+            } if *shorthand || substring_for.is_some() => {
+                for count in substring_from.iter().chain(&*substring_for) {
+                    self.expect_integer(count);
+                }
+            }
+            Expr::Function(call)
+                if ["lag", "lead", "nth_value"]
+                    .contains(&&*call.name.to_string().to_lowercase()) =>
+            {
+                self.expect_integer(arguments_of(call).get(1)?);
+            }
             Expr::AnyOp { left, right, .. } | Expr::AllOp { left, right, .. } => {
                 self.arrays.insert(index_of(right)?);
                 *expr = fill("$0 = $1", &[left, right]);
@@ -66,6 +83,12 @@ impl Inference {
                 .resize(self.types.len().max(index_of(expr)? + 1), None),
         }
         Some(())
+    }
+
+    fn expect_integer(&mut self, expr: &Expr) {
+        if let Some(index) = index_of(expr) {
+            self.types[index].get_or_insert(Scalar::Int8.into());
+        }
     }
 
     pub fn is_complete(&self) -> bool {

@@ -81,6 +81,11 @@ fn function_of(call: &AggregateFunction, input: &DFSchema) -> Result<Function> {
         ("avg", DataType::Decimal128(_, before), DataType::Decimal128(_, after)) => {
             Function::Average((after - before).try_into()?)
         }
+        ("sum" | "avg", DataType::Duration(_), _) => {
+            bail!(
+                "{name} takes an interval only as its seconds: write {name}(extract(epoch FROM …))"
+            )
+        }
         ("sum" | "avg", ..) => bail!("{name} needs numbers, not {kind}"),
         ("median", ..) if is_number && !params.distinct => Function::Percentile(0.5),
         ("percentile_cont", ..) if is_number && !params.distinct => match constant {

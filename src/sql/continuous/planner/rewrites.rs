@@ -28,17 +28,13 @@ pub fn rewrite(node: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
 /// `DISTINCT ON`, as a filter on the rows' numbers.
 fn first_of_each(node: &DistinctOn) -> Result<LogicalPlan> {
     const NUMBER: &str = "__place";
-    let order = node
-        .sort_expr
-        .iter()
-        .flatten()
-        .skip(node.on_expr.len())
-        .cloned();
-    let keys = node.on_expr.iter().cloned().map(Expr::unalias);
-    let number = row_number()
-        .partition_by(keys.collect())
-        .order_by(order.collect())
-        .build()?;
+    let keys = Vec::from_iter(node.on_expr.iter().cloned().map(Expr::unalias));
+    let mut order = Vec::from_iter(node.sort_expr.iter().flatten().skip(keys.len()).cloned());
+    // Any row will do, but a row's number needs an order.
+    if order.is_empty() {
+        order.push(keys[0].clone().sort(true, false));
+    }
+    let number = row_number().partition_by(keys).order_by(order).build()?;
     let rows = LogicalPlanBuilder::from(node.input.clone()).window([number.alias(NUMBER)])?;
     rows.filter(ident(NUMBER).eq(lit(1_u64)))?
         .project(node.select_expr.clone())?

@@ -63,6 +63,14 @@ pub fn correct_function(
             }
         }
         ("lpad" | "rpad", [_, length, ..]) => length.pass_to(padded_length()),
+        ("to_char", [span, _])
+            if matches!(
+                span.data_type,
+                DataType::Duration(_) | DataType::Interval(_)
+            ) =>
+        {
+            return plan_err!("to_char doesn't take an interval: cast it to TEXT, or use extract");
+        }
         ("to_char", [_, pattern]) if pattern.text() == Some("") => {
             return Ok(Some(lit(ScalarValue::Utf8(None))));
         }

@@ -82,6 +82,10 @@ impl Kind {
             Expr::Literal(ScalarValue::Float64(_) | ScalarValue::UInt64(_), _) => {
                 Some(Kind::Numeric)
             }
+            // A literal that has got the type of another operand leaves the kind to that.
+            Expr::Cast(_) if operands == [Kind::Other] && by_type == Kind::Instant => {
+                Some(Kind::Local)
+            }
             Expr::Cast(_) | Expr::TryCast(_) => first.filter(|_| by_type == Kind::Instant),
             // The difference of two dates.
             Expr::BinaryExpr(_) if widest.is_none() && by_type == Kind::Bigint => {

@@ -2,14 +2,15 @@
 //!
 //! | Step | Files | Corrects |
 //! |---|---|---|
-//! | Before planning | `precedence`, `rows`, `syntax`, `names` | What DataFusion would misread or refuse |
-//! | While planning | `planner` | Operators for which DataFusion has no type |
+//! | Before planning | `precedence`, `clauses`, `rows`, `syntax`, `names` | What DataFusion would misread or refuse |
+//! | While planning | `planner`, with `untyped` | Operators and literals for which DataFusion has no type |
 //! | After planning | `plan` and `scope`, with `calls`, `casts`, `operands`, `operators` and `zone` | Each expression, by its operands' [`kind::Kind`] |
 //!
 //! The rules of release 0.4.0, in `crate::time` and `crate::decimals`, apply as well.
 
 mod calls;
 mod casts;
+mod clauses;
 mod kind;
 mod names;
 mod operands;
@@ -20,6 +21,7 @@ mod precedence;
 mod rows;
 mod scope;
 mod syntax;
+mod untyped;
 mod zone;
 
 use std::sync::Arc;
@@ -87,7 +89,7 @@ impl Dialect {
         sources: &Sources,
         zone: Option<&str>,
     ) -> Result<LogicalPlan> {
-        self.install(context)?;
+        self.install(context, zone.is_none())?;
         self.correct_syntax(&mut statement, sources, zone)?;
         let mut planned = plan_as_written(context, statement.clone()).await;
         // Only the planner knows the columns of a `*`.
@@ -115,6 +117,7 @@ impl Dialect {
     ) -> Result<()> {
         if self == Dialect::Current {
             precedence::correct(statement);
+            clauses::correct(statement)?;
             syntax::correct(statement)?;
         }
         match self {
@@ -123,13 +126,13 @@ impl Dialect {
         }
     }
 
-    fn install(self, context: &SessionContext) -> Result<()> {
+    fn install(self, context: &SessionContext, is_utc: bool) -> Result<()> {
         let add = |planner: Arc<dyn ExprPlanner>| context.clone().register_expr_planner(planner);
         if self == Dialect::Current {
             postgres_functions()
                 .into_iter()
                 .for_each(|function| context.register_udf(function));
-            add(Arc::new(planner::Operators))?;
+            add(Arc::new(planner::Operators { is_utc }))?;
         }
         if !self.is_first() {
             add(Arc::new(DecimalLiterals(self)))?;

@@ -54,11 +54,7 @@ pub fn number_duplicates(statement: &mut ast::Statement) -> bool {
                 alias.value.clone(),
                 !referenced.contains(&alias.value),
             ),
-            SelectItem::UnnamedExpr(expr) => (
-                expr,
-                column_name(expr).map_or(expr.to_string(), String::from),
-                true,
-            ),
+            SelectItem::UnnamedExpr(expr) => (expr, unaliased_name(expr), true),
             _ => continue,
         };
         let is_repeated = !seen.insert(name.clone());
@@ -73,6 +69,14 @@ pub fn number_duplicates(statement: &mut ast::Statement) -> bool {
         }
     }
     has_changed
+}
+
+/// A cast keeps the name of its value.
+fn unaliased_name(expr: &Expr) -> String {
+    match expr {
+        Expr::Cast { expr, .. } | Expr::Nested(expr) => unaliased_name(expr),
+        _ => column_name(expr).map_or(expr.to_string(), String::from),
+    }
 }
 
 fn column_name(expr: &Expr) -> Option<&str> {

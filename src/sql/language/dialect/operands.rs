@@ -3,7 +3,7 @@
 use std::mem::take;
 
 use datafusion::arrow::datatypes::DataType;
-use datafusion::common::ScalarValue;
+use datafusion::common::{Result, ScalarValue, plan_err};
 use datafusion::logical_expr::{Expr, Operator, ScalarUDF, cast};
 use klamm_sql_data::Type;
 use klamm_sql_functions::{INTERVAL, as_bytes, as_interval, as_numeric, comparable, in_days};
@@ -88,9 +88,9 @@ pub fn alike(node: &Expr, count: usize) -> Vec<Vec<usize>> {
 }
 
 /// Converts the operands where DataFusion would choose a type that loses values, or would read a text differently.
-pub fn unify_all(node: &Expr, operands: &mut [Operand]) {
+pub fn unify_all(node: &Expr, operands: &mut [Operand]) -> Result<()> {
     let groups = alike(node, operands.len());
-    groups.iter().for_each(|group| unify(operands, group));
+    groups.iter().try_for_each(|group| unify(operands, group))?;
     // Unlike `=`, these tell -0 from 0.
     if matches!(node, Expr::Case(_))
         || matches!(node, Expr::ScalarFunction(call) if call.name() == "nullif")
@@ -102,14 +102,23 @@ pub fn unify_all(node: &Expr, operands: &mut [Operand]) {
             .into_iter()
             .for_each(|index| sortable(&mut operands[*index]));
     }
+    Ok(())
 }
 
-fn unify(operands: &mut [Operand], group: &[usize]) {
+fn unify(operands: &mut [Operand], group: &[usize]) -> Result<()> {
     let has = |test: &dyn Fn(&Operand) -> bool| group.iter().any(|index| test(&operands[*index]));
     let literal_decimal = |operand: &Operand| match operand.expr.as_literal()? {
         ScalarValue::Float64(Some(number)) => decimal(*number),
         _ => None,
     };
+    // Without its quotes, 2026-01-31 is a subtraction.
+    if has(&|operand| operand.data_type == DataType::Date32)
+        && has(&|operand| operand.data_type.is_numeric())
+    {
+        return plan_err!(
+            "a date can't be compared with a number: write it in quotes, as in '2026-01-31'"
+        );
+    }
     let has_decimal = has(&|operand| matches!(operand.data_type, DataType::Decimal128(..)));
     let has_double =
         has(&|operand| operand.data_type.is_floating() && literal_decimal(operand).is_none());
@@ -135,6 +144,7 @@ fn unify(operands: &mut [Operand], group: &[usize]) {
             _ => {}
         }
     }
+    Ok(())
 }
 
 /// Makes it sort as it compares.

@@ -21,6 +21,7 @@ use klamm_sql_read::Source;
 use super::kind::Kind;
 use super::operands::{Operand, sortable};
 use super::scope::{Scope, children, with_outer_columns};
+use super::untyped::type_columns;
 use super::zone::{Zone, check_node};
 use crate::Sources;
 
@@ -182,7 +183,10 @@ impl Scope<'_> {
             _ => correct(expr),
         })?;
         let node = match node.data {
-            LogicalPlan::Union(union) => TypeCoercionRewriter::coerce_union(union)?,
+            LogicalPlan::Union(mut union) => {
+                type_columns(&mut union)?;
+                TypeCoercionRewriter::coerce_union(union)?
+            }
             LogicalPlan::Values(rows) => LogicalPlanBuilder::values(rows.values)?.build()?,
             LogicalPlan::Subquery(query) => LogicalPlan::Subquery(with_outer_columns(query)),
             other => other.recompute_schema()?,

@@ -1,21 +1,21 @@
 //! [`Operators`]: plans the operators and functions whose types DataFusion would refuse.
 
-use std::mem::take;
-
-use datafusion::arrow::datatypes::{DataType, Field};
-use datafusion::common::{DFSchema, Result, ScalarValue};
-use datafusion::logical_expr::expr::Placeholder;
+use datafusion::arrow::datatypes::DataType;
+use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::planner::{ExprPlanner, PlannerResult, RawBinaryExpr, RawScalarExpr};
-use datafusion::logical_expr::{Expr, ExprSchemable, Operator, cast};
+use datafusion::logical_expr::{Expr, ExprSchemable, Operator};
 use datafusion::sql::sqlparser::ast::BinaryOperator::{
-    Arrow, Divide, LongArrow, Minus, Modulo, Multiply, Plus,
+    Arrow, Divide, Eq, Gt, GtEq, LongArrow, Lt, LtEq, Minus, Modulo, Multiply, NotEq, Plus,
 };
-use klamm_sql_functions::{as_interval, as_json, scale_interval};
+use klamm_sql_functions::{INTERVAL, as_interval, as_json, scale_interval};
 
-use crate::decimals::decimal;
+use super::untyped::{first_type, give_time_type, give_type};
 
 #[derive(Debug)]
-pub struct Operators;
+pub struct Operators {
+    /// Otherwise a cast would misread a literal as a time in UTC.
+    pub is_utc: bool,
+}
 
 impl ExprPlanner for Operators {
     fn plan_scalar(
@@ -24,14 +24,9 @@ impl ExprPlanner for Operators {
         input: &DFSchema,
     ) -> Result<PlannerResult<RawScalarExpr>> {
         let name = call.func.name();
-        let of_others = call
-            .args
-            .iter()
-            .filter(|argument| !is_untyped(argument))
-            .find_map(|argument| argument.get_type(input).ok());
         let expected = match name {
             "coalesce" | "greatest" | "least" | "nullif" => {
-                of_others.map(|data_type| (data_type, 0..usize::MAX))
+                first_type(&call.args, input).map(|data_type| (data_type, 0..usize::MAX))
             }
             "left" | "lpad" | "repeat" | "right" | "round" | "rpad" | "trunc" => {
                 Some((DataType::Int64, 1..2))
@@ -48,11 +43,17 @@ impl ExprPlanner for Operators {
             _ => None,
         };
         if let Some((data_type, positions)) = expected {
-            call.args
+            let give = match data_type {
+                DataType::Date32 => give_time_type,
+                DataType::Timestamp(..) if self.is_utc => give_time_type,
+                _ => give_type,
+            };
+            let arguments = call
+                .args
                 .iter_mut()
                 .take(positions.end)
-                .skip(positions.start)
-                .for_each(|argument| give_type(argument, &data_type));
+                .skip(positions.start);
+            arguments.for_each(|argument| give(argument, &data_type));
         }
         Ok(PlannerResult::Original(call))
     }
@@ -62,7 +63,10 @@ impl ExprPlanner for Operators {
         mut expr: RawBinaryExpr,
         input: &DFSchema,
     ) -> Result<PlannerResult<RawBinaryExpr>> {
-        if ![Arrow, LongArrow, Plus, Minus, Multiply, Divide, Modulo].contains(&expr.op) {
+        let is_comparison = [Eq, NotEq, Lt, LtEq, Gt, GtEq].contains(&expr.op);
+        if !is_comparison
+            && ![Arrow, LongArrow, Plus, Minus, Multiply, Divide, Modulo].contains(&expr.op)
+        {
             return Ok(PlannerResult::Original(expr));
         }
         let [left, right] = [&expr.left, &expr.right]
@@ -70,7 +74,8 @@ impl ExprPlanner for Operators {
         let is_span =
             |kind: &DataType| matches!(kind, DataType::Interval(_) | DataType::Duration(_));
         let is_factor = |kind: &DataType| kind.is_numeric() || kind.is_null();
-        let scale = |span: Expr, kind: DataType, operator, factor| {
+        let scale = |span: Expr, kind: DataType, operator, mut factor| {
+            give_type(&mut factor, &DataType::Float64);
             let interval = match kind {
                 DataType::Duration(_) => as_interval().call(vec![span]),
                 _ => span,
@@ -91,42 +96,21 @@ impl ExprPlanner for Operators {
             }
             Arrow | LongArrow if left.is_nested() => expr.left = as_json().call(vec![expr.left]),
             Arrow | LongArrow => {}
+            Plus if matches!(left, DataType::Timestamp(..)) => {
+                give_type(&mut expr.right, &INTERVAL)
+            }
+            Minus if left == DataType::Date32 => give_time_type(&mut expr.right, &left),
+            _ if is_comparison && matches!(left, DataType::Duration(_)) => {
+                give_time_type(&mut expr.right, &left)
+            }
+            _ if is_comparison && matches!(right, DataType::Duration(_)) => {
+                give_time_type(&mut expr.left, &right)
+            }
+            _ if is_comparison => {}
             _ if left.is_numeric() => give_type(&mut expr.right, &left),
             _ if right.is_numeric() => give_type(&mut expr.left, &right),
             _ => {}
         }
         Ok(PlannerResult::Original(expr))
-    }
-}
-
-/// A literal in quotes and a parameter get their types from where they are used.
-fn is_untyped(expr: &Expr) -> bool {
-    matches!(
-        expr,
-        Expr::Literal(ScalarValue::Utf8(_) | ScalarValue::Null, _)
-            | Expr::Placeholder(Placeholder { field: None, .. })
-    )
-}
-
-fn give_type(expr: &mut Expr, data_type: &DataType) {
-    match expr {
-        Expr::Placeholder(Placeholder {
-            field: field @ None,
-            ..
-        }) => *field = Some(Field::new("", data_type.clone(), true).into()),
-        // The other operand's places mustn't round it.
-        Expr::Literal(ScalarValue::Utf8(Some(text)), _)
-            if matches!(data_type, DataType::Decimal128(..)) =>
-        {
-            if let Some(number) = text.trim().parse().ok().and_then(decimal) {
-                *expr = number;
-            }
-        }
-        Expr::Literal(ScalarValue::Utf8(_), _)
-            if data_type.is_numeric() || *data_type == DataType::Boolean =>
-        {
-            *expr = cast(take(expr), data_type.clone())
-        }
-        _ => {}
     }
 }

@@ -5,8 +5,7 @@ use std::ops::ControlFlow;
 use datafusion::common::{DataFusionError, Result, plan_err};
 use datafusion::sql::sqlparser::ast::{
     self, BinaryOperator, CastKind, CharacterLength, DataType, ExactNumberInfo, Expr,
-    FunctionArgumentClause, FunctionArguments, Ident, LimitClause, UnaryOperator, Value,
-    VisitorMut,
+    FunctionArgumentClause, FunctionArguments, Ident, UnaryOperator, Value, VisitorMut,
 };
 use klamm_sql_data::DECIMAL_DIGITS_MAX;
 use klamm_sql_functions::{AS_DECIMAL, AS_FLOAT};
@@ -33,23 +32,6 @@ impl VisitorMut for Corrector {
             Ok(Some(new)) => *expr = new,
             Ok(None) => {}
             Err(error) => return ControlFlow::Break(error),
-        }
-        ControlFlow::Continue(())
-    }
-
-    /// Some drivers put each parameter in quotes.
-    fn post_visit_query(&mut self, query: &mut ast::Query) -> ControlFlow<DataFusionError> {
-        if let Some(LimitClause::LimitOffset { limit, offset, .. }) = &mut query.limit_clause {
-            for count in limit
-                .iter_mut()
-                .chain(offset.as_mut().map(|offset| &mut offset.value))
-            {
-                if let Some(number) =
-                    text_of(count).and_then(|text| text.trim().parse::<u64>().ok())
-                {
-                    *count = fill(&number.to_string(), &[]);
-                }
-            }
         }
         ControlFlow::Continue(())
     }

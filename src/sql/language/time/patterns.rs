@@ -47,7 +47,7 @@ pub fn translate(pattern: &str) -> Result<String> {
                     let known =
                         Vec::from_iter(NUMBERS.iter().chain(&WORDS).map(|it| it.0)).join(", ");
                     return plan_err!(
-                        "the pattern '{pattern}' can only have {known}, and text in double quotes"
+                        "the pattern '{pattern}' must be for a time, and can only have {known}, and text in double quotes"
                     );
                 }
             };

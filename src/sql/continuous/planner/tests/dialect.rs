@@ -32,6 +32,15 @@ async fn one_off_and_continuous_queries_have_the_same_rules() {
             "max(t.at + n * interval '1 second')::text",
             r#""2026-01-31 13:07:55+00""#,
         ),
+        ("max(CASE WHEN n < 1000 THEN '900' ELSE n END)", "1375"),
+        (
+            "count(*) FILTER (WHERE t.at - TIMESTAMPTZ '2026-01-31 12:00Z' > '40 minutes')",
+            "1",
+        ),
+        (
+            "max(coalesce(t.at::date, '2026-01-01') - '2026-01-01')",
+            "30",
+        ),
         ("max(o ->> 'k')", r#""w""#),
         ("variance(mod(n, 2))", "0.5"),
         ("percentile_disc(0.5) WITHIN GROUP (ORDER BY n)", "250"),
@@ -47,6 +56,53 @@ async fn one_off_and_continuous_queries_have_the_same_rules() {
             .await;
         assert_eq!(written.expect(&query).rows, expected, "{query}");
     }
+}
+
+#[tokio::test]
+async fn positions_and_literals_mean_what_they_do_in_postgresql() {
+    let rig = Rig::of(&ROWS);
+    for (query, expected) in [
+        (
+            "SELECT max(n) FROM (SELECT n FROM t UNION ALL SELECT '900') s",
+            "1375",
+        ),
+        (
+            "SELECT count(*) - count(n) FROM (SELECT n, count(*) FROM t GROUP BY ROLLUP (1)) s",
+            "1",
+        ),
+        (
+            "SELECT sum(n) FROM (SELECT DISTINCT ON (1) n > 0 AS k, n FROM t ORDER BY 1, n DESC) s",
+            "1375",
+        ),
+        ("SELECT sum(g) FROM generate_series(1, 3) g", "6"),
+        (
+            "SELECT count(value) FROM generate_series(DATE '2026-01-01', DATE '2026-01-03', '1 day') g",
+            "3",
+        ),
+    ] {
+        let rows = rig.once(&format!("SELECT ({query}) AS v")).await;
+        assert_eq!(
+            rows.expect(query),
+            [format!(r#"{{"v":{expected}}}"#)],
+            "{query}"
+        );
+    }
+    assert_eq!(rig.once("SELECT n, n::text FROM t").await.unwrap().len(), 2);
+    assert_fails(
+        rig.once("SELECT n FROM t WHERE t.at::date > 2026-02-01")
+            .await,
+        "in quotes",
+    );
+    assert_fails(
+        rig.once("SELECT to_char(t.at - t.at, 'HH24:MI') FROM t")
+            .await,
+        "interval",
+    );
+    let any_row = "CREATE TABLE out AS SELECT DISTINCT ON (n > 0) n > 0 AS k FROM t";
+    assert_eq!(
+        rig.continuously(any_row).await.unwrap().rows,
+        [r#"{"k":true}"#]
+    );
 }
 
 #[tokio::test]
