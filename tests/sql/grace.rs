@@ -157,7 +157,8 @@ fn late_records_are_kept_as_they_were_written() {
     // It is late for two windows.
     server.await_status(json!({"name": "hours", "late": 2}));
     server.await_rows(
-        "SELECT n, unused, _headers['__streams.errors.offset'], _headers['__streams.errors.timestamp'] FROM late",
+        "SELECT n, unused, _headers['__streams.errors.offset'], \
+         _headers['__streams.errors.timestamp'] FROM late",
         &["2700000,text,3,7"],
     );
     server.await_rows("SELECT cardinality(_headers) FROM hours", &["0", "0"]);
