@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# `klamm sql` over a topic beside DuckDB over the same JSON in a file. It prints a table in
+# `klamm sql` over a topic beside DuckDB over the same JSON in a file, and COPY beside `klamm consume`. It prints tables in
 # Markdown; what it does meanwhile goes to stderr. It needs 4 GB on the disk, and in the page cache.
 #
 #   benches/compare-sql.sh
@@ -69,13 +69,41 @@ scan() {
     done
 }
 
+# export_all LABEL COMMAND…
+export_all() {
+    local began
+    began=$(now_ms)
+    "${@:2}" >/dev/null
+    system=klamm row "$1, ms" $(($(now_ms) - began))
+}
+
+exports() {
+    local results=$work/exports systems=klamm copy
+    free_port
+    "$KLAMM_SQL" serve --postgres "$port" --state-dir "$work/state" &
+    worker=$!
+    copy=(psql --no-psqlrc --host 127.0.0.1 --port "$port" --command)
+    until "${copy[@]}" 'SELECT 1' &>/dev/null; do
+        kill -0 $worker
+        sleep 0.1
+    done
+    for _ in $(seq "$rounds"); do
+        export_all "klamm consume of $records records" "$klamm" consume requests
+        export_all 'COPY to psql, as text' "${copy[@]}" 'COPY requests TO STDOUT'
+        export_all 'COPY to psql, binary' "${copy[@]}" 'COPY requests TO STDOUT BINARY'
+    done
+    system=klamm row "The worker's peak memory, MiB" "$(awk '/VmHWM/ { print $2 / 1024 }' /proc/$worker/status)"
+    table
+}
+
+tests/connect/servers/postgresql.sh install
 python=$(tests/sql/duckdb/install.sh)
 [ -n "${KLAMM_BINARY:-}" ] || cargo build --release --bin klamm >&2
 [ -n "${KLAMM_SQL:-}" ] || cargo build --release --package klamm-sql >&2
 klamm=${KLAMM_BINARY:-$target/release/klamm}
 mkdir -p "$dir"
 work=$(mktemp -d "$dir/run.XXXXXX")
-trap 'stop ${klamm_pid:-}; rm -rf "$work"' EXIT
+trap 'stop ${worker:-}; stop ${klamm_pid:-}; rm -rf "$work"' EXIT
 load_average=$(cut -d ' ' -f 1 /proc/loadavg)
 KLAMM__GROUPS__INITIAL_REBALANCE_DELAY_MS=0 start_klamm "$klamm" "$work/broker"
 unset KLAMM_CLIENT_PROFILE
@@ -90,3 +118,5 @@ machine_line
 echo "- **Data:** $(($(stat -c %s "$work/requests.json") / records)) bytes a record. DuckDB $(duckdb 'SELECT version()')"
 echo
 table
+echo
+exports

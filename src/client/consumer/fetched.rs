@@ -173,10 +173,7 @@ impl RawBatch {
             return Ok(None);
         }
         let records = batch.records(records_bytes_max)?;
-        let mut len = 0;
-        for record in &records {
-            len += usize::from(record?.offset >= self.from);
-        }
+        let len = records.count_from(self.from)?;
         Ok((len > 0).then(|| FetchedBatch {
             topic: self.key.0.clone(),
             partition: self.key.1,

@@ -99,6 +99,14 @@ impl BatchRecords {
         sizes.max().unwrap_or(0)
     }
 
+    /// Checks all records, and counts those from this offset on.
+    pub fn count_from(&self, from: Offset) -> Result<usize, RecordError> {
+        let mut records = self.iter();
+        records.try_fold(0, |count, record| {
+            Ok(count + usize::from(record?.offset >= from))
+        })
+    }
+
     /// The records in order. An error ends the iteration.
     pub fn iter(&self) -> RecordIter<'_> {
         RecordIter {

@@ -62,6 +62,20 @@ fn digits_length(bytes: &[u8]) -> usize {
     8 * words.len() + tail.iter().take_while(|it| it.is_ascii_digit()).count()
 }
 
+/// Like `==`, but short texts are compared as two words, which takes less time than a call of `memcmp`.
+#[inline(always)]
+fn are_equal(left: &[u8], right: &[u8]) -> bool {
+    fn ends<const N: usize>(bytes: &[u8]) -> Option<(&[u8; N], &[u8; N])> {
+        bytes.first_chunk().zip(bytes.last_chunk())
+    }
+    left.len() == right.len()
+        && match left.len() {
+            4..8 => ends::<4>(left) == ends::<4>(right),
+            8..=16 => ends::<8>(left) == ends::<8>(right),
+            _ => left == right,
+        }
+}
+
 /// Reads JSON text token by token, and allocates only for strings with escapes.
 #[derive(Clone)]
 pub struct Lexer<'a> {
@@ -197,12 +211,14 @@ impl<'a> Lexer<'a> {
             (true, member) | (false, [b',', b' ', member @ ..] | [b',', member @ ..]) => member,
             _ => return false,
         };
-        let Some(value) = member.strip_prefix(name_and_colon) else {
-            return false;
-        };
-        self.position = bytes.len() - value.len();
-        object.is_first = false;
-        true
+        match member.split_at_checked(name_and_colon.len()) {
+            Some((name, value)) if are_equal(name, name_and_colon) => {
+                self.position = bytes.len() - value.len();
+                object.is_first = false;
+                true
+            }
+            _ => false,
+        }
     }
 
     #[inline]
@@ -326,24 +342,40 @@ impl<'a> Lexer<'a> {
         Ok(unit)
     }
 
-    /// Like [`Lexer::skip_value`], but faster for strings without escapes and for natural numbers.
+    /// A shortcut: reads the next value if it is a string without escapes.
+    #[inline(always)]
+    pub fn plain_string(&mut self) -> Option<&'a str> {
+        if self.peek() != b'"' {
+            return None;
+        }
+        let (bytes, start) = (self.text.as_bytes(), self.position + 1);
+        let end = start + plain_length::<false>(&bytes[start..]);
+        let string = (self.text.get(start..end)).filter(|_| bytes.get(end) == Some(&b'"'))?;
+        self.position = end + 1;
+        Some(string)
+    }
+
+    /// A shortcut: reads a member's value if it consists of at most 18 digits, which can't overflow.
+    #[inline(always)]
+    pub fn natural_number(&mut self) -> Option<i64> {
+        self.peek();
+        let rest = &self.text.as_bytes()[self.position..];
+        let length = digits_length(rest);
+        if !matches!((length, rest.get(length)), (1..=18, Some(b',' | b'}'))) {
+            return None;
+        }
+        self.position += length;
+        let digits = rest[..length].iter().map(|digit| i64::from(digit - b'0'));
+        Some(digits.fold(0, |number, digit| number * 10 + digit))
+    }
+
+    /// Like [`Lexer::skip_value`], but faster for the most usual values.
     #[inline(always)]
     pub fn discard_value(&mut self) -> Lexed<()> {
-        let first = self.peek();
-        let rest = &self.text.as_bytes()[self.position..];
-        if first == b'"' {
-            let end = 1 + plain_length::<false>(&rest[1..]);
-            if rest.get(end) == Some(&b'"') {
-                self.position += end + 1;
-                return Ok(());
-            }
-        } else if let length @ 1..=NUMBER_LENGTH_MAX = digits_length(rest)
-            && matches!(rest.get(length), Some(b',' | b'}'))
-        {
-            self.position += length;
-            return Ok(());
+        match self.plain_string().is_some() || self.natural_number().is_some() {
+            true => Ok(()),
+            false => self.skip_value().map(drop),
         }
-        self.skip_value().map(drop)
     }
 
     /// Checks the next value's syntax, and returns its text.

@@ -4,9 +4,10 @@ use anyhow::{Result, bail, ensure};
 use datafusion::sql::sqlparser::ast;
 use datafusion::sql::sqlparser::tokenizer::Token;
 use klamm_sql_language::{Emit, Input, Select, Statement, Target, parse_each};
+use klamm_sql_postgres_values::CopyFormat;
 
 use super::catalog::simplified;
-use super::copy::{self, CopyFormat};
+use super::copy;
 use super::dialect::SCHEMA;
 use super::errors::Code;
 use super::limits::check_complexity;

@@ -2,15 +2,13 @@
 
 use anyhow::{Result, ensure};
 use bytes::{BufMut, BytesMut};
-use datafusion::arrow::array::ArrayRef;
 use futures_util::TryStreamExt;
 use klamm_sql_language::visible_name;
-use klamm_sql_postgres_values::{PgType, modifier, prepare_cells, write_cell};
+use klamm_sql_postgres_values::{Column, CopyFormat, PgType, modifier};
 use klamm_sql_session::{Columns, Rows};
 use pgwire::messages::copy::{CopyDone, CopyOutResponse, MESSAGE_TYPE_BYTE_COPY_DATA};
 use pgwire::messages::data::{FieldDescription, MESSAGE_TYPE_BYTE_DATA_ROW, RowDescription};
 
-use super::copy::{BINARY_TRAILER, CopyFormat};
 use super::errors::Code;
 use super::wire::Writer;
 
@@ -90,7 +88,7 @@ pub struct Cursor {
     heading: Heading,
     formats: Formats,
     /// The current batch, and the rows of it that haven't been sent.
-    columns: Vec<ArrayRef>,
+    columns: Vec<Column>,
     unsent: std::ops::Range<usize>,
 }
 
@@ -156,17 +154,26 @@ impl Cursor {
                 Ok(())
             })?;
         }
-        while let Some(row) = self.next_row(writer).await? {
-            writer.add_with(MESSAGE_TYPE_BYTE_COPY_DATA, |out| {
-                out.put(&mut header);
-                format.write_row(self.cells(), row, out)
-            })?;
-            count += 1;
+        while !self.is_finished() {
+            self.fetch(writer).await?;
+            let rows = format.rows(&self.columns);
+            for row in &mut self.unsent {
+                writer.add_with(MESSAGE_TYPE_BYTE_COPY_DATA, |out| {
+                    if count == 0 {
+                        out.put(&mut header);
+                    }
+                    rows.write(row, out)
+                })?;
+                count += 1;
+                if writer.is_full() {
+                    writer.flush().await?;
+                }
+            }
         }
         if format.is_binary() {
             writer.add_with(MESSAGE_TYPE_BYTE_COPY_DATA, |out| {
                 out.put(header);
-                out.put(BINARY_TRAILER);
+                out.put(CopyFormat::BINARY_TRAILER);
                 Ok(())
             })?;
         }
@@ -195,7 +202,7 @@ impl Cursor {
         if let Some(batch) = rows.batches.try_next().await? {
             let columns = batch.columns().iter().zip(&self.heading.columns);
             self.columns = columns
-                .map(|(values, (_, kind))| prepare_cells(values, *kind))
+                .map(|(values, (_, kind))| Column::new(values, *kind))
                 .collect::<Result<_>>()?;
             self.unsent = 0..batch.num_rows();
             return Ok(());
@@ -204,17 +211,10 @@ impl Cursor {
         warning.map_or(Ok(()), |it| writer.add_notice(&it))
     }
 
-    fn cells(&self) -> impl ExactSizeIterator<Item = (&ArrayRef, PgType)> {
-        self.columns
-            .iter()
-            .zip(self.heading.columns.iter().map(|(_, kind)| *kind))
-    }
-
     fn write_row(&self, row: usize, out: &mut BytesMut) -> Result<()> {
         out.put_i16(self.columns.len() as i16);
-        let mut cells = self.cells().enumerate();
-        cells.try_for_each(|(index, (values, kind))| {
-            write_cell(values, row, kind, self.formats.is_binary(index), out)
-        })
+        let mut columns = self.columns.iter().enumerate();
+        columns
+            .try_for_each(|(index, column)| column.write(row, self.formats.is_binary(index), out))
     }
 }

@@ -141,8 +141,12 @@ impl Writer {
         failure.into()
     }
 
+    pub fn is_full(&self) -> bool {
+        self.buffer.len() >= BUFFER_BYTES
+    }
+
     pub async fn flush_if_full(&mut self) -> Result<()> {
-        if self.buffer.len() >= BUFFER_BYTES {
+        if self.is_full() {
             self.flush().await?;
         }
         Ok(())

@@ -121,7 +121,7 @@ impl Decoder {
                     }
                 }
             }
-            None => match (str::from_utf8(bytes), bytes) {
+            None => match (simdutf8::basic::from_utf8(bytes), bytes) {
                 (Ok(text), [b'{', 1..=255, ..]) => self.read_json(text, row),
                 _ => (text_of(bytes.to_vec().into()).map_err(Fault::from))
                     .and_then(|text| copied(row, |row| self.read_json(&text, row))),

@@ -162,6 +162,19 @@ impl<'a> Reader<'a> {
             return Ok(self.lexer.discard_value()?);
         };
         let field = &of.fields[index];
+        if parent.is_none() {
+            match field.kind {
+                Type::Text if let Some(text) = self.lexer.plain_string() => {
+                    row[index] = Value::text(text);
+                    return Ok(());
+                }
+                Type::Bigint if let Some(number) = self.lexer.natural_number() => {
+                    row[index] = Value::Integer(number);
+                    return Ok(());
+                }
+                _ => {}
+            }
+        }
         let connect = parent.and_then(|it| part_of(it, name));
         row[index] = (self.value(&field.kind, field.is_inferred, connect))
             .map_err(|it| it.in_field(&field.name))?;

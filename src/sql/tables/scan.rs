@@ -116,19 +116,20 @@ impl Scan {
     /// Adds the rows before the first error.
     fn decode<'a>(
         &self,
-        records: impl Iterator<Item = (RecordView<'a>, i32)>,
+        mut records: impl Iterator<Item = (RecordView<'a>, i32)>,
         cells: &mut Vec<Value<'a>>,
         rows: &mut usize,
     ) -> Result<()> {
-        for (record, partition) in
-            records.filter(|(it, partition)| self.bounds.admit(it, *partition))
-        {
-            match self.decoder.append(&record, partition, cells) {
-                Ok(()) => *rows += 1,
-                Err(error) => self.skip(&self.locate(error, &record, partition)?)?,
+        // Unlike a `for` loop, this keeps each record in registers.
+        records.try_for_each(|(record, partition)| {
+            if self.bounds.admit(&record, partition) {
+                match self.decoder.append(&record, partition, cells) {
+                    Ok(()) => *rows += 1,
+                    Err(error) => self.skip(&self.locate(error, &record, partition)?)?,
+                }
             }
-        }
-        Ok(())
+            Ok(())
+        })
     }
 
     /// A malformed value matters only if it is its key's latest.

@@ -1,6 +1,6 @@
 //! A result's values in PostgreSQL's text and binary formats.
 
-use std::fmt::{Display, LowerExp, Write};
+use std::fmt::{Display, LowerExp};
 use std::sync::Arc;
 
 use anyhow::{Context, Result};
@@ -16,9 +16,10 @@ use jiff::tz::TimeZone;
 use klamm_sql_data::{MICROS_PER_DAY, cast};
 
 use super::binary::{EPOCH_DAYS, EPOCH_MICROS, write_numeric};
+use super::column::Column;
 use super::types::{PgType, Scalar};
 
-/// Casts a column to the one type in which [`write_cell`] takes this kind of value.
+/// Casts a column to the one type in which [`cell_text`] takes this kind of value.
 pub fn prepare_cells(values: &ArrayRef, kind: PgType) -> Result<ArrayRef> {
     let target = match (kind.scalar, values.data_type()) {
         _ if kind.is_array => return Ok(values.clone()),
@@ -37,40 +38,12 @@ pub fn prepare_cells(values: &ArrayRef, kind: PgType) -> Result<ArrayRef> {
     Ok(cast(values, &target)?)
 }
 
-/// Appends the value after its length.
-pub fn write_cell(
+pub(super) fn write_binary(
     values: &ArrayRef,
     row: usize,
     kind: PgType,
-    is_binary: bool,
     out: &mut BytesMut,
 ) -> Result<()> {
-    out.put_i32(-1);
-    if values.is_valid(row) {
-        let start = out.len();
-        match is_binary {
-            true => write_binary(values, row, kind, out)?,
-            false => write_text(values, row, kind, out)?,
-        }
-        let length = i32::try_from(out.len() - start)?;
-        out[start - 4..start].copy_from_slice(&length.to_be_bytes());
-    }
-    Ok(())
-}
-
-/// Appends the text of a value that isn't null.
-pub fn write_text(values: &ArrayRef, row: usize, kind: PgType, out: &mut BytesMut) -> Result<()> {
-    match values.data_type() {
-        DataType::Int64 => write!(out, "{}", values.as_primitive::<Int64Type>().value(row))?,
-        DataType::Utf8 if !values.as_string::<i32>().value(row).contains('\0') => {
-            out.put_slice(values.as_string::<i32>().value(row).as_bytes())
-        }
-        _ => out.put_slice(cell_text(values, row, kind)?.as_bytes()),
-    }
-    Ok(())
-}
-
-fn write_binary(values: &ArrayRef, row: usize, kind: PgType, out: &mut BytesMut) -> Result<()> {
     match kind.scalar {
         _ if kind.is_array => {
             let items = items_at(values, row, kind)?;
@@ -84,8 +57,8 @@ fn write_binary(values: &ArrayRef, row: usize, kind: PgType, out: &mut BytesMut)
                 .into_iter()
                 .chain(dimension.into_iter().flatten())
                 .for_each(|it| out.put_u32(it));
-            (0..items.len())
-                .try_for_each(|index| write_cell(&items, index, kind.item(), true, out))?;
+            let column = Column::new(&items, kind.item())?;
+            (0..items.len()).try_for_each(|index| column.write(index, true, out))?;
         }
         Scalar::Bool => out.put_u8(values.as_boolean().value(row).into()),
         Scalar::Int2 | Scalar::Int4 | Scalar::Int8 => out.put_int(
@@ -115,7 +88,7 @@ fn write_binary(values: &ArrayRef, row: usize, kind: PgType, out: &mut BytesMut)
             out.put_i32(days);
             out.put_i32(months);
         }
-        _ => write_text(values, row, kind, out)?,
+        _ => out.put_slice(cell_text(values, row, kind)?.as_bytes()),
     }
     Ok(())
 }
