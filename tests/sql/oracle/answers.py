@@ -113,6 +113,15 @@ def likeness(expected, found, kind, found_kind):
     return Likeness.CLOSE if abs(exact - number) <= tolerance else Likeness.DIFFERENT
 
 
+def without_noise(answer):
+    """With 0 for what rounding leaves of a sum whose terms cancel, such as the covariance with a constant."""
+    rows = [
+        tuple("0" if cell and kind in NUMBERS and abs(float(cell)) < 1e-9 else cell for cell, kind in zip(row, answer.types, strict=True))
+        for row in answer.rows
+    ]
+    return Answer(answer.types, rows)
+
+
 def unmatched_row(expected, found):
     """A row that only one of the answers has, as a pair in the order of the arguments."""
     left = list(found.rows)

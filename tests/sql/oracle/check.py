@@ -26,6 +26,7 @@ from answers import (
     digits,
     likeness,
     unmatched_row,
+    without_noise,
 )
 from values import ROWS, VALUES
 
@@ -191,7 +192,8 @@ class Checker:
         operands = [self.operand(kind), self.operand(kind), self.operand(self.random.choice(GROUPS["N"])), self.operand("bool")]
         rows = self.usable_rows(form, operands, False, True)
         # Sums of squares lose other digits in each order.
-        rows = rows & operands[0].small & operands[2].small if re.search("corr|covar|regr|var|stddev", form) else rows
+        has_squares = re.search("corr|covar|regr|var|stddev", form)
+        rows = rows & operands[0].small & operands[2].small if has_squares else rows
         rows = {row for row in rows if row % 2 == 0} if self.random.random() < 0.5 else rows
         if not rows or any(re.fullmatch("NULL|'.*'", term.sql, re.DOTALL) for term in operands):
             return
@@ -207,6 +209,8 @@ class Checker:
         # A list of lists is JSON, and the instants in a list are printed in UTC.
         if "array_agg" in form and ("other" in found.types or ("_timestamptz" in found.types and self.klamm.zone != "UTC")):
             return
+        if has_squares:
+            expected, found = without_noise(expected), without_noise(found)
         if pair := unmatched_row(expected, found):
             return self.report(form, query, f"the row {pair[0]}, but Klamm has {pair[1]}")
         self.counts["equal"] += 1

@@ -27,6 +27,21 @@ struct Corrector;
 impl VisitorMut for Corrector {
     type Break = DataFusionError;
 
+    /// The cast of a literal to text is dropped below. But beside bytes or a list, `||` must not take it for such a value.
+    fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<DataFusionError> {
+        if let Expr::BinaryOp {
+            left,
+            op: BinaryOperator::StringConcat,
+            right,
+        } = expr
+        {
+            for part in [left, right].into_iter().filter(|part| is_text_cast(part)) {
+                **part = fill("concat($0)", &[part]);
+            }
+        }
+        ControlFlow::Continue(())
+    }
+
     fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<DataFusionError> {
         match corrected(expr) {
             Ok(Some(new)) => *expr = new,
@@ -34,6 +49,18 @@ impl VisitorMut for Corrector {
             Err(error) => return ControlFlow::Break(error),
         }
         ControlFlow::Continue(())
+    }
+}
+
+fn is_text_cast(expr: &Expr) -> bool {
+    match expr {
+        Expr::Nested(inner) => is_text_cast(inner),
+        Expr::Cast {
+            expr,
+            data_type: DataType::Text | DataType::Varchar(None),
+            ..
+        } => text_of(expr).is_some(),
+        _ => false,
     }
 }
 
