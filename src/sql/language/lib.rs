@@ -29,6 +29,9 @@ use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::functions_aggregate::percentile_cont::percentile_cont_udaf;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::logical_expr::planner::TypePlanner;
+use datafusion::physical_optimizer::PhysicalOptimizerRule;
+use datafusion::physical_optimizer::optimizer::PhysicalOptimizer;
+use datafusion::physical_optimizer::projection_pushdown::ProjectionPushdown;
 use datafusion::prelude::{SessionConfig, SessionContext};
 use datafusion::sql::sqlparser::ast;
 use klamm_sql_data::Type;
@@ -56,10 +59,14 @@ pub fn context(mut config: SessionConfig, runtime: Arc<RuntimeEnv>) -> SessionCo
     options.sql_parser.map_string_types_to_utf8view = false;
     // Scans are parallel already, and a partition's rows keep their order.
     options.optimizer.enable_round_robin_repartition = false;
+    // This rule would compute `SELECT id, 1 / n … WHERE id > 5` before the filter, and fail on rows that aren't in the result.
+    let mut rules = PhysicalOptimizer::new().rules;
+    rules.retain(|rule| rule.name() != ProjectionPushdown::new().name());
     let state = SessionStateBuilder::new()
         .with_config(config)
         .with_runtime_env(runtime)
         .with_default_features()
+        .with_physical_optimizer_rules(rules)
         .with_type_planner(Arc::new(Microseconds))
         .with_relation_planners(vec![Arc::new(lateral::LateralUnnest)])
         .with_analyzer_rule(Arc::new(exact::ExactNumbers));
@@ -82,7 +89,7 @@ impl Select {
         let mut statement = self.spelled_as_in(sources);
         self.dialect
             .correct_syntax(&mut statement, sources, self.zone.as_deref())?;
-        Ok(time::local_times(&statement, sources))
+        Ok(time::local_times(&statement, sources, self.dialect))
     }
 
     /// The same for a result that has been planned. In a session with a zone, the type of an instant has that zone.

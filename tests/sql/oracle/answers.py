@@ -50,7 +50,7 @@ class Server:
             return Answer(error="a panic has ended the connection")
         if result.status == pq.ExecStatus.FATAL_ERROR:
             message, state = map(result.error_field, (pq.DiagnosticField.MESSAGE_PRIMARY, pq.DiagnosticField.SQLSTATE))
-            return Answer(error=message.decode(), state=state.decode())
+            return Answer(error=message.decode(errors="replace"), state=state.decode())
         columns = range(result.nfields)
         cells = ([result.get_value(row, column) for column in columns] for row in range(result.ntuples))
         rows = [tuple(None if cell is None else cell.decode() for cell in row) for row in cells]
@@ -106,7 +106,7 @@ def likeness(expected, found, kind, found_kind):
     if kind.startswith("int") or not (exact.is_finite() and number.is_finite()):
         return Likeness.DIFFERENT
     # PostgreSQL's quotients and roots have at least 16 digits. Any shorter number is exact, and must be so in Klamm too.
-    is_rounded = digits(expected) > 12 or (len(expected.partition(".")[2]) >= 16 and (not exact or not expected.endswith("0000")))
+    is_rounded = digits(expected) > 12 or abs(exact) >= 10**DIGITS_MAX or (len(expected.partition(".")[2]) >= 16 and (abs(exact) < Decimal("1e-4") or not expected.endswith("0000")))
     if kind == "numeric" and not is_rounded:
         return Likeness.DIFFERENT
     tolerance = abs(exact) * Decimal("1e-6" if kind == "float4" else "1e-12") + (Decimal("1e-15") if kind == "numeric" else 0)
@@ -114,12 +114,12 @@ def likeness(expected, found, kind, found_kind):
 
 
 def without_noise(answer):
-    """With 0 for what rounding leaves of a sum whose terms cancel, such as the covariance with a constant."""
+    """As doubles, and with 0 for what rounding leaves of a sum whose terms cancel, such as the covariance with a constant."""
     rows = [
         tuple("0" if cell and kind in NUMBERS and abs(float(cell)) < 1e-9 else cell for cell, kind in zip(row, answer.types, strict=True))
         for row in answer.rows
     ]
-    return Answer(answer.types, rows)
+    return Answer(["float8" if kind == "numeric" else kind for kind in answer.types], rows)
 
 
 def unmatched_row(expected, found):

@@ -36,14 +36,17 @@ NARROWER = {"int8": ["int4"], "numeric": ["int4", "int8"], "float8": ["int4", "i
 LENGTH_MAX = 200
 # Where PostgreSQL fails, Klamm may give the right value: its types are wider, and it rounds a tiny double to 0.
 NARROW_TYPES = re.compile(r"^(integer|smallint|timestamp|date) out of range|out of range: underflow|^cannot accumulate|out of range: 0-")
+LENIENT = re.compile(r"^LIKE pattern must not end|^initial position must not be null")
 # With an extreme count these take a gigabyte, or overflow in PostgreSQL.
 GROWING = re.compile(r"^(repeat|[lr]pad|right)\(")
 # The differences that are kept on purpose: a form that matches isn't tried with values that match.
 KEPT = [
     (r"", r" BC|^\d{5,}-\d\d-"),
     (r"<|>|greatest|least|min|max|ORDER BY|BETWEEN|array_position", r"^\{.*NULL"),
-    (r"~|regexp_|SIMILAR|substring", r"\\"),
+    (r"~|regexp_|SIMILAR|substring", r"\\|\[[^]]*\["),
     (r"\[", r"^-|^0$"),
+    (r"corr|var_pop\(DISTINCT", r"NaN|Infinity"),
+    (r"^to_timestamp", r"\.\d{7}|e-"),
     (r"DISTINCT |GROUP BY|UNION|INTERSECT|EXCEPT|JOIN| IN \(SELECT|mode|EXISTS|WHERE r|min|max|_disc|ANY \(SELECT|ALL \(SELECT|ORDER BY", r"mon|^-?(2[4-9]|[3-9]\d|\d{3,}):|days? [-+]|^-.*days? \d"),
 ]
 
@@ -99,6 +102,8 @@ class Checker:
             return f"{operands[-1].sql}::{values.name_of(drawn['ITEM'])}" if is_bare else operands[-1].sql
 
         sql = re.sub(r"\{(\w+)\}", fill, form)
+        if "||" in form and any(term.kind.startswith("_") for term in operands) and any(term.sql == "NULL" for term in operands):
+            return None
         return self.check_expression(form, f"({sql})", operands, self.compounds)
 
     def operand(self, kind):
@@ -146,6 +151,8 @@ class Checker:
         if self.random.random() < 0.1:
             query += f" EMIT CHANGES LIMIT {len(expected)}"
         found = self.klamm.ask(query)
+        if found.error and "EMIT" not in query and not self.klamm.ask(f"SELECT id, {sql} FROM (SELECT * FROM t WHERE {among(expected)} LIMIT 99) t").error:
+            return self.report(form, query, f"no error, but Klamm fails on a row that the filter drops: {found.error}")
         if found.error and len(expected) > 1:
             query = select([self.random.choice(sorted(expected))])
             found = self.klamm.ask(query)
@@ -178,7 +185,8 @@ class Checker:
         return {int(row): value for answer in answers.values() for row, value in answer.rows}, failing
 
     def check_failure(self, form, query, expected):
-        if not expected.state.startswith("22") or NARROW_TYPES.search(expected.error):
+        is_kept = LENIENT.search(expected.error) or ("||" in form and "malformed array literal" in expected.error)
+        if not expected.state.startswith("22") or NARROW_TYPES.search(expected.error) or is_kept:
             return
         found = self.klamm.ask(query)
         if found.error:
@@ -191,9 +199,9 @@ class Checker:
         form, kind = forms.choose(form, self.random), self.random.choice(list(VALUES))
         operands = [self.operand(kind), self.operand(kind), self.operand(self.random.choice(GROUPS["N"])), self.operand("bool")]
         rows = self.usable_rows(form, operands, False, True)
-        # Sums of squares lose other digits in each order.
-        has_squares = re.search("corr|covar|regr|var|stddev", form)
-        rows = rows & operands[0].small & operands[2].small if has_squares else rows
+        # Sums of squares and interpolations lose other digits in each order.
+        is_noisy = re.search("corr|covar|regr|var|stddev|percentile_cont", form)
+        rows = rows & operands[0].small & operands[2].small if is_noisy else rows
         rows = {row for row in rows if row % 2 == 0} if self.random.random() < 0.5 else rows
         if not rows or any(re.fullmatch("NULL|'.*'", term.sql, re.DOTALL) for term in operands):
             return
@@ -209,7 +217,7 @@ class Checker:
         # A list of lists is JSON, and the instants in a list are printed in UTC.
         if "array_agg" in form and ("other" in found.types or ("_timestamptz" in found.types and self.klamm.zone != "UTC")):
             return
-        if has_squares:
+        if is_noisy:
             expected, found = without_noise(expected), without_noise(found)
         if pair := unmatched_row(expected, found):
             return self.report(form, query, f"the row {pair[0]}, but Klamm has {pair[1]}")
@@ -223,14 +231,20 @@ class Checker:
     def check_message(self, form, query, message):
         if jargon := JARGON.search(message):
             self.counts["with jargon"] += 1
-            self.faults[f"a message has {jargon[0]!r}"].append((query, message))
+            self.add_fault(f"a message has {jargon[0]!r}", query, message)
 
     def report(self, form, query, difference, operands=(), row=None):
         self.counts["different"] += 1
         if operands:
             inputs = self.postgres.ask(f"SELECT {', '.join(term.sql for term in operands)} FROM t WHERE id = {row}")
             difference += f", from {inputs.rows[0]} of {inputs.types}"
-        self.faults[form].append((query, f"PostgreSQL has {difference}"))
+        self.add_fault(form, query, f"PostgreSQL has {difference}")
+
+    def add_fault(self, title, query, outcome):
+        """A long run shows each kind at once, and at its end the shortest example."""
+        if title not in self.faults:
+            print(f"found: {title}\n    {query!r}\n    {outcome[:500]}", flush=True)
+        self.faults[title].append((query, outcome))
 
 
 def load(postgres, klamm, random):

@@ -21,14 +21,17 @@ PATTERNS = "<YYYY-MM-DD|HH24:MI:SS|Dy, DD Mon YY|IYYY-IW-ID|HH12 AM|DDD Q|SS.MS|
 
 SYNTAX = [
     f"{{N}} {ARITHMETIC} {{N}}",
-    f"{{N}} {ARITHMETIC} {{N}} {ARITHMETIC} {{N}}",
+    # The result in between isn't checked, so it must not be a rounded numeric.
+    f"{{float8}}::float8 {ARITHMETIC} {{float8}}::float8 {ARITHMETIC} {{float8}}::float8",
+    f"{{int8}} {ARITHMETIC} {{int4}} {ARITHMETIC} {{int4}}",
+    f"<7|2.5> {ARITHMETIC} <2|4> {ARITHMETIC} <2|0.5>",
     f"{{N}} {COMPARE} {{N}}",
     f"{{T}} {COMPARE} {{T}}",
     f"{{TIME}} {COMPARE} {{TIME}}",
     "- {N} ^ 2",
     "{int8} <&|¦|+> {int4} <&|¦|*> {int4}",
     "{int8} ¦ {int8}::bigint <‹‹|››> <0|3|40>",
-    "{text} ¦¦ {N} <+|*> {N}",
+    "{text} ¦¦ {int8} <+|*> {int4}",
     "{text} ¦¦ {text} <~|=|LIKE> {text} ¦¦ {text}",
     "<NOT |>{bool} <AND|OR|=> {bool} <AND|OR|IS DISTINCT FROM> {bool}",
     "{bool} IS <NOT |><TRUE|FALSE|UNKNOWN>",
@@ -88,7 +91,9 @@ QUERIES = [
     f"SELECT b, {AGGREGATE}(<a|c|c>) FROM s GROUP BY b<| HAVING count(*) › 1>",
     "SELECT <sum|max|count>(<c|1|CASE WHEN d THEN 1 ELSE 0 END>) / count(*) FROM s GROUP BY d",
     "SELECT total / n, <round(mean)|mean::bigint|round(total / n)> FROM (SELECT sum(id) AS total, avg(id) AS mean, count(*) AS n FROM s GROUP BY b) q",
-    "SELECT <corr|covar_pop|covar_samp|regr_slope|regr_count|regr_avgx>(c, id) FROM s",
+    "SELECT <covar_pop|covar_samp|regr_slope|regr_count|regr_avgx>(c, id) FROM s",
+    # For a constant, PostgreSQL divides rounding errors.
+    "SELECT corr(c, id) FROM s HAVING min(c) ‹ max(c)",
     "SELECT <percentile_cont|percentile_disc>(<0|0.25|0.5|0.9|1>) WITHIN GROUP (ORDER BY <a|c><| DESC>) FROM s GROUP BY d",
     "SELECT mode() WITHIN GROUP (ORDER BY a<| DESC>) FROM s GROUP BY d",
     "SELECT array_agg(a ORDER BY <id|b DESC, id|c NULLS FIRST, id>) FROM s GROUP BY d",

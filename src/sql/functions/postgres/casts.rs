@@ -178,6 +178,7 @@ fn normalized_json(json: &RawValue, depth: usize) -> Result<String> {
         }
         b'"' => quoted(parse_json(json)?),
         b'-' | b'0'..=b'9' if json.contains(['e', 'E']) => parse_json::<f64>(json)?.to_string(),
+        b'-' if json[1..].trim_matches(['0', '.']).is_empty() => json[1..].into(),
         _ => json.into(),
     })
 }

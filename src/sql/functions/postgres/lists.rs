@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use datafusion::arrow::array::{Array, AsArray, ListArray, UInt32Array};
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, ListArray, UInt32Array};
 use datafusion::arrow::buffer::OffsetBuffer;
 use datafusion::arrow::compute::{partition, take};
 use datafusion::arrow::datatypes::DataType::{Boolean, Utf8};
+use datafusion::arrow::datatypes::Float64Type;
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::ScalarUDF;
 
@@ -26,10 +27,15 @@ pub fn has_null() -> ScalarUDF {
 pub fn most_frequent() -> ScalarUDF {
     by_column("most_frequent", &[ANY], ANY, |arguments| {
         let (field, offsets, items, nulls) = arguments[0].as_list::<i32>().clone().into_parts();
+        // -0 equals 0.
+        let keys: ArrayRef = match items.as_primitive_opt::<Float64Type>() {
+            Some(doubles) => Arc::new(doubles.unary::<_, Float64Type>(|double| double + 0.0)),
+            None => items.clone(),
+        };
         let mut winners = Vec::new();
         for list in offsets.windows(2) {
             let runs =
-                partition(&[items.slice(list[0] as usize, (list[1] - list[0]) as usize)])?.ranges();
+                partition(&[keys.slice(list[0] as usize, (list[1] - list[0]) as usize)])?.ranges();
             let longest = runs.into_iter().rev().max_by_key(ExactSizeIterator::len);
             winners.push(longest.map(|run| list[0] as u32 + run.start as u32));
         }

@@ -10,9 +10,14 @@ mod times;
 use datafusion::logical_expr::ScalarUDF;
 
 pub use casts::{AS_DECIMAL, AS_FLOAT, as_bytes, as_items, as_json, as_text, in_digits};
-pub use numbers::{Precision, arithmetic, as_numeric, comparable, math, rounding, shortened};
-pub use patterns::{across_lines, padded_length, regexp_match, replacement, strftime_pattern};
-pub use times::{INTERVAL, add_in_zone, as_interval, scale_interval, with_zone};
+pub use numbers::{
+    Precision, arithmetic, as_numeric, comparable, math, rounding, shortened, within_real,
+};
+pub use patterns::{
+    across_lines, byte_count, padded_length, regexp_match, repetitions, replacement,
+    strftime_pattern,
+};
+pub use times::{INTERVAL, add_in_zone, as_interval, astronomical_year, scale_interval, with_zone};
 
 /// The functions that a query, or a correction of its syntax, calls by name.
 pub fn postgres_functions() -> Vec<ScalarUDF> {

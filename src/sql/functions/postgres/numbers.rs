@@ -102,10 +102,13 @@ pub fn math(name: &str, count: usize, precision: Precision) -> Option<ScalarUDF>
     let function: fn(f64) -> f64 = match (name, count) {
         ("power", 2) => {
             return Some(binary(precision.name(name), move |base, exponent| {
-                match base == 0.0 && exponent < 0.0 {
-                    true => Err(DivideByZero),
-                    false => checked(base.powf(exponent), [base, exponent]),
-                }
+                let power = match precision {
+                    _ if base == 0.0 && exponent < 0.0 => return Err(DivideByZero),
+                    _ if base == f64::NEG_INFINITY && exponent.fract().abs() > 0.0 => f64::NAN,
+                    Precision::Numeric => numeric_power(base, exponent),
+                    Precision::Float => base.powf(exponent),
+                };
+                checked(power, [base, exponent])
             }));
         }
         ("log", 2) => {
@@ -181,6 +184,13 @@ pub fn as_numeric() -> ScalarUDF {
     })
 }
 
+/// For a cast to `REAL`, which would turn a large double into an infinity.
+pub fn within_real() -> ScalarUDF {
+    unary("within_real", |number| {
+        finite((number as f32).into(), [number; 2])
+    })
+}
+
 /// For sorting, where -0 equals 0, and NaN is the largest number.
 pub fn comparable() -> ScalarUDF {
     unary("comparable", |number| {
@@ -235,15 +245,31 @@ fn divisor(dividend: f64, divisor: f64) -> Computed {
     }
 }
 
+/// A number of at most 15 digits as these digits and the places after its point.
+fn as_decimal(number: f64) -> Option<(f64, usize)> {
+    let mut candidates = POWERS.iter().map(|unit| (number * unit).round()).zip(0..);
+    candidates.find(|(digits, places)| digits.abs() < LONG && digits / POWERS[*places] == number)
+}
+
+/// The digits are exact, whereas each factor would add the rounding error of the base.
+fn numeric_power(base: f64, exponent: f64) -> f64 {
+    let exact = as_decimal(base)
+        .map(|(digits, places)| digits.powf(exponent) / POWERS[places].powf(exponent));
+    (exact.filter(|power| power.is_normal() && is_whole(exponent) && exponent.abs() < 20.0))
+        .unwrap_or_else(|| base.powf(exponent))
+}
+
 /// With doubles, 1 % 0.1 would be almost 0.1.
 fn remainder(dividend: f64, divisor: f64, precision: Precision) -> f64 {
-    let exactly = |unit: f64| {
-        let [left, right] = [dividend, divisor].map(|number| (number * unit).round());
-        (left / unit == dividend && right / unit == divisor).then(|| left % right / unit)
+    let exactly = || {
+        let decimals = [as_decimal(dividend)?, as_decimal(divisor)?];
+        let places = decimals[0].1.max(decimals[1].1);
+        let [left, right] =
+            decimals.map(|(digits, own)| digits as i128 * POWERS[places - own] as i128);
+        Some((left % right) as f64 / POWERS[places])
     };
-    let unit =
-        last_digit(dividend.abs().max(divisor.abs())).filter(|_| precision == Precision::Numeric);
-    unit.and_then(exactly).unwrap_or(dividend % divisor)
+    let exact = (precision == Precision::Numeric).then(exactly).flatten();
+    exact.unwrap_or(dividend % divisor)
 }
 
 /// The factor that moves a number's 15th digit before its point.

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use datafusion::arrow::array::{ListBuilder, StringBuilder};
+use datafusion::arrow::array::{AsArray, ListBuilder, StringBuilder};
+use datafusion::arrow::compute::kernels::length::length;
 use datafusion::arrow::datatypes::DataType::{self, Int64, Utf8};
 use datafusion::arrow::datatypes::Int64Type;
 use datafusion::common::{exec_datafusion_err, exec_err};
@@ -120,4 +121,31 @@ pub fn padded_length() -> ScalarUDF {
             _ => exec_err!("a text can be padded to at most {LENGTH_MAX} characters"),
         }
     })
+}
+
+/// The count for `repeat`, which would panic if the results of a batch had more than 2 GiB.
+pub fn repetitions() -> ScalarUDF {
+    const BYTES_MAX: i128 = 1 << 30;
+    by_column("repetitions", &[Utf8, Int64], Int64, |arguments| {
+        let (texts, counts) = (
+            arguments[0].as_string::<i32>(),
+            arguments[1].as_primitive::<Int64Type>(),
+        );
+        let sizes = (texts.iter().zip(counts))
+            .filter_map(|(text, count)| Some(text?.len() as i128 * i128::from(count?.max(0))));
+        match sizes.sum() {
+            ..=BYTES_MAX => Ok(arguments[1].clone()),
+            _ => exec_err!("the results of repeat would take more than 1 GiB"),
+        }
+    })
+}
+
+/// `length` of bytes, which DataFusion would read as text.
+pub fn byte_count() -> ScalarUDF {
+    by_column(
+        "byte_count",
+        &[DataType::Binary],
+        DataType::Int32,
+        |arguments| Ok(length(&arguments[0])?),
+    )
 }

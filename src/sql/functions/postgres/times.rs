@@ -101,6 +101,19 @@ pub fn age() -> ScalarUDF {
     })
 }
 
+/// For `make_date`, in which -1 is the year before 1.
+pub fn astronomical_year() -> ScalarUDF {
+    by_row(
+        "astronomical_year",
+        &[Int64],
+        Int64,
+        |row| match row.get::<Int64Type>(0) {
+            0 => Err(exec_datafusion_err!("there is no year 0")),
+            year => Ok(year + i64::from(year < 0)),
+        },
+    )
+}
+
 /// For a cast to `TIME`. DataFusion's has nanoseconds, and can't be compared with a topic's microseconds.
 pub fn as_time() -> ScalarUDF {
     by_column(

@@ -4,12 +4,14 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType::{self, Decimal128, Float64};
 use datafusion::common::{Result, ScalarValue, plan_err};
+use datafusion::functions::datetime::make_time;
 use datafusion::functions::expr_fn::regexp_like;
-use datafusion::logical_expr::{Expr, lit, when};
+use datafusion::logical_expr::{Expr, cast, lit, when};
 use klamm_sql_data::{DECIMAL_DIGITS_MAX, Type};
 use klamm_sql_functions::{
-    AS_DECIMAL, AS_FLOAT, INTERVAL, Precision, across_lines, as_bytes, as_text, exact_function,
-    in_days, math, padded_length, regexp_match, replacement, rounding, strftime_pattern,
+    AS_DECIMAL, AS_FLOAT, INTERVAL, Precision, across_lines, as_bytes, as_numeric, as_text,
+    astronomical_year, byte_count, exact_function, in_days, math, padded_length, regexp_match,
+    repetitions, replacement, rounding, strftime_pattern,
 };
 
 use super::casts::{to_decimal, to_text};
@@ -62,6 +64,24 @@ pub fn correct_function(
                 }
             }
         }
+        ("make_date", [year, _, _]) => year.pass_to(astronomical_year()),
+        ("make_time", _) => {
+            return Ok(Some(cast(
+                make_time().call(take_all(arguments)),
+                Type::Time.to_arrow(),
+            )));
+        }
+        // Only `||` gets here with such a literal.
+        ("array_append", [_, item]) | ("array_prepend", [item, _])
+            if item.text().is_some_and(|text| text.starts_with('{')) =>
+        {
+            return plan_err!(
+                "cast the literal beside || to TEXT[] if it is a list, or to TEXT if it is an item"
+            );
+        }
+        ("repeat", [text, count]) => {
+            count.change(|count| repetitions().call(vec![text.expr.clone(), count]))
+        }
         ("lpad" | "rpad", [_, length, ..]) => length.pass_to(padded_length()),
         ("to_char", [span, _])
             if matches!(
@@ -71,11 +91,16 @@ pub fn correct_function(
         {
             return plan_err!("to_char doesn't take an interval: cast it to TEXT, or use extract");
         }
-        ("to_char", [_, pattern]) if pattern.text() == Some("") => {
+        ("to_char", [time, pattern])
+            if !time.data_type.is_numeric() && pattern.text() == Some("") =>
+        {
             return Ok(Some(lit(ScalarValue::Utf8(None))));
         }
         ("encode", [bytes, _]) if bytes.text().is_some() => bytes.pass_to(as_bytes()),
-        ("overlay", [text, ..]) if text.data_type.is_binary() => {
+        ("character_length", [bytes]) if bytes.data_type.is_binary() => {
+            return Ok(Some(byte_count().call(vec![bytes.take()])));
+        }
+        ("overlay", parts) if parts.iter().any(|part| part.data_type.is_binary()) => {
             return plan_err!("overlay takes text, not bytes");
         }
         ("regexp_match", [text, pattern]) => {
@@ -133,6 +158,13 @@ pub fn correct_aggregate(call: &mut Expr, operands: &mut [Operand], kind: Kind) 
         }
         _ => return Ok(kind),
     };
+    // The result would be cut off to the decimal's places.
+    if name == "percentile_cont" {
+        let decimals = operands
+            .iter_mut()
+            .filter(|operand| operand.data_type.is_decimal());
+        decimals.for_each(|decimal| decimal.pass_to(as_numeric()));
+    }
     let Some(value) = operands.first_mut() else {
         return Ok(kind);
     };

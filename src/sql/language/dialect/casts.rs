@@ -5,7 +5,7 @@ use datafusion::functions::expr_fn::round;
 use datafusion::logical_expr::{Expr, cast, lit};
 use klamm_sql_data::DECIMAL_DIGITS_MAX;
 use klamm_sql_functions::{
-    INTERVAL, Precision, as_bytes, as_interval, as_items, as_text, in_digits, rounding,
+    INTERVAL, Precision, as_bytes, as_interval, as_items, as_text, in_digits, rounding, within_real,
 };
 
 use super::kind::Kind;
@@ -22,6 +22,7 @@ pub fn correct(value: &mut Operand, target: &DataType) {
         (DataType::Float64, DataType::Timestamp(..)) if value.kind == Kind::Numeric => {
             value.cast_to(DataType::Int64)
         }
+        (DataType::Float64, DataType::Float32) => value.pass_to(within_real()),
         (_, number) => correct_number(value, number),
     }
 }

@@ -122,7 +122,9 @@ impl Dialect {
         }
         match self {
             Dialect::First => Ok(()),
-            Dialect::Second | Dialect::Current => time::rewrite(statement, sources, zone.is_none()),
+            Dialect::Second | Dialect::Current => {
+                time::rewrite(statement, sources, self, zone.is_none())
+            }
         }
     }
 

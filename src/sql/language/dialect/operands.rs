@@ -91,15 +91,12 @@ pub fn alike(node: &Expr, count: usize) -> Vec<Vec<usize>> {
 pub fn unify_all(node: &Expr, operands: &mut [Operand]) -> Result<()> {
     let groups = alike(node, operands.len());
     groups.iter().try_for_each(|group| unify(operands, group))?;
-    // Unlike `=`, these tell -0 from 0.
+    // Unlike `=`, these tell -0 from 0, and 24 hours from a day.
     if matches!(node, Expr::Case(_))
         || matches!(node, Expr::ScalarFunction(call) if call.name() == "nullif")
     {
-        let doubles = groups[0]
+        groups[0]
             .iter()
-            .filter(|index| operands[**index].kind == Kind::Float);
-        Vec::from_iter(doubles)
-            .into_iter()
             .for_each(|index| sortable(&mut operands[*index]));
     }
     Ok(())

@@ -41,7 +41,12 @@ pub fn correct(
             prepare_time(left, &right.data_type.clone());
             prepare_time(right, &left.data_type.clone());
         }
-        (StringConcat, _) if left.data_type.is_binary() || right.data_type.is_binary() => {
+        // Beside a text that isn't a literal, bytes become text.
+        (StringConcat, _)
+            if (left.data_type.is_binary() || right.data_type.is_binary())
+                && !is_text(left)
+                && !is_text(right) =>
+        {
             operands
                 .iter_mut()
                 .filter(|part| part.text().is_some())
@@ -56,6 +61,10 @@ pub fn correct(
         _ => {}
     }
     None
+}
+
+fn is_text(part: &Operand) -> bool {
+    part.data_type.is_string() && part.text().is_none()
 }
 
 /// Arrow's negation would give NaN a sign.

@@ -3,13 +3,13 @@
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::planner::{ExprPlanner, PlannerResult, RawBinaryExpr, RawScalarExpr};
-use datafusion::logical_expr::{Expr, ExprSchemable, Operator};
+use datafusion::logical_expr::{Expr, ExprSchemable, Operator, when};
 use datafusion::sql::sqlparser::ast::BinaryOperator::{
     Arrow, Divide, Eq, Gt, GtEq, LongArrow, Lt, LtEq, Minus, Modulo, Multiply, NotEq, Plus,
 };
 use klamm_sql_functions::{INTERVAL, as_interval, as_json, scale_interval};
 
-use super::untyped::{first_type, give_time_type, give_type};
+use super::untyped::{common_type, give_time_type, give_type};
 
 #[derive(Debug)]
 pub struct Operators {
@@ -24,9 +24,20 @@ impl ExprPlanner for Operators {
         input: &DFSchema,
     ) -> Result<PlannerResult<RawScalarExpr>> {
         let name = call.func.name();
+        // The result keeps the first argument's type and units.
+        if let ("nullif", [value, other]) = (name, &call.args[..])
+            && let (Ok(DataType::Date32), Ok(DataType::Timestamp(..)))
+            | (Ok(INTERVAL | DataType::Duration(_)), _) =
+                (value.get_type(input), other.get_type(input))
+        {
+            let is_equal = value.clone().eq(other.clone());
+            return when(is_equal.is_not_true(), value.clone())
+                .end()
+                .map(PlannerResult::Planned);
+        }
         let expected = match name {
             "coalesce" | "greatest" | "least" | "nullif" => {
-                first_type(&call.args, input).map(|data_type| (data_type, 0..usize::MAX))
+                common_type(&call.args, input).map(|data_type| (data_type, 0..usize::MAX))
             }
             "left" | "lpad" | "repeat" | "right" | "round" | "rpad" | "trunc" => {
                 Some((DataType::Int64, 1..2))

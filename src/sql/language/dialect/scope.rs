@@ -11,7 +11,7 @@ use klamm_sql_functions::shortened;
 
 use super::kind::Kind;
 use super::operands::{Operand, alike, unify_all};
-use super::untyped::type_branches;
+use super::untyped::type_literals;
 use super::zone::{Zone, check_unmixed};
 use super::{calls, casts, operators};
 use crate::Sources;
@@ -43,9 +43,7 @@ impl Scope<'_> {
 
     fn correct_node(&self, mut expr: Expr, kinds: Vec<Kind>) -> Result<(Expr, Kind)> {
         let known = self.look_up(&mut expr, &kinds)?;
-        if let Expr::Case(case) = &mut expr {
-            type_branches(case, &self.schema);
-        }
+        type_literals(&mut expr, &self.schema);
         let data_type = self.type_of(&expr);
         let (mut kinds, mut operands) = (kinds.into_iter(), Vec::new());
         // Only the node itself stays in `expr`.

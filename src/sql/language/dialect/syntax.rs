@@ -86,6 +86,8 @@ fn corrected(expr: &mut Expr) -> Result<Option<Expr>> {
             data_type,
             format: None,
         } => cast(expr, data_type),
+        // Some functions need a plain literal.
+        Expr::Nested(literal) if text_of(literal).is_some() => Some((**literal).clone()),
         Expr::TypedString(literal) => cast(&Expr::Value(literal.value.clone()), &literal.data_type),
         Expr::Like {
             pattern,
@@ -193,8 +195,12 @@ fn function(call: &mut ast::Function) -> Result<Option<Expr>> {
     let arguments = arguments_of(call);
     let is_base64 =
         || text_of(arguments[1]).is_some_and(|name| name.eq_ignore_ascii_case("base64"));
+    let is_braced = |item: &Expr| text_of(item).is_some_and(|text| text.starts_with('{'));
     let template = match (&*name, arguments.len()) {
         ("age", 1) => "age(current_date, $0)",
+        // A plain literal would be refused later, like one beside `||`.
+        ("array_append", 2) if is_braced(arguments[1]) => "array_append($0, concat($1))",
+        ("array_prepend", 2) if is_braced(arguments[0]) => "array_prepend(concat($0), $1)",
         ("array_length", 2) => "nullif(array_length($0, $1), 0)",
         ("array_replace", 3) => "array_replace_all($0, $1, $2)",
         ("array_ndims", 1) => "CASE WHEN cardinality($0) > 0 THEN array_ndims($0) END",

@@ -89,6 +89,12 @@ impl Zone<'_> {
                     .text()
                     .is_some_and(|part| part.eq_ignore_ascii_case("epoch")) => {}
             ("age", [_, _]) => {
+                if !arguments
+                    .iter()
+                    .any(|time| matches!(time.data_type, DataType::Timestamp(..)))
+                {
+                    self.make_instant(&mut arguments[0])?;
+                }
                 self.unify(arguments, &[0, 1])?;
                 arguments.iter_mut().for_each(|time| self.localize(time));
             }

@@ -12,8 +12,8 @@ use klamm_sql_data::{Field, Type};
 use klamm_sql_functions::is_utc;
 use klamm_sql_read::Source;
 
-use crate::Sources;
 use crate::walk::visit;
+use crate::{Dialect, Sources};
 
 #[derive(Default)]
 pub struct Kinds {
@@ -21,20 +21,33 @@ pub struct Kinds {
     names: BTreeMap<String, Option<TimeKind>>,
     /// Then only schemas and `AT TIME ZONE` count, since `TIMESTAMP` and JSON without an offset are often meant as UTC.
     is_strict: bool,
+    dialect: Dialect,
 }
 
 /// The names in a rewritten statement that are certain to stand for local times.
-pub fn local_times(statement: &ast::Statement, sources: &Sources) -> BTreeSet<String> {
-    let names = Kinds::new(statement, sources, true).names.into_iter();
+pub fn local_times(
+    statement: &ast::Statement,
+    sources: &Sources,
+    dialect: Dialect,
+) -> BTreeSet<String> {
+    let names = Kinds::new(statement, sources, dialect, true)
+        .names
+        .into_iter();
     names
         .filter_map(|(name, kind)| (kind == Some(Local)).then_some(name))
         .collect()
 }
 
 impl Kinds {
-    pub fn new(statement: &ast::Statement, sources: &Sources, is_strict: bool) -> Kinds {
+    pub fn new(
+        statement: &ast::Statement,
+        sources: &Sources,
+        dialect: Dialect,
+        is_strict: bool,
+    ) -> Kinds {
         let mut kinds = Kinds {
             is_strict,
+            dialect,
             ..Kinds::default()
         };
         sources
@@ -94,6 +107,19 @@ impl Kinds {
             .map(|it| if it == Local { Instant } else { Local })
     }
 
+    /// Whether it subtracts what is known to be a time.
+    fn is_difference(&self, expr: &Expr) -> bool {
+        match expr {
+            Expr::Nested(inner) => self.is_difference(inner),
+            Expr::BinaryOp {
+                op: BinaryOperator::Minus,
+                right,
+                ..
+            } => self.of(right).is_some(),
+            _ => false,
+        }
+    }
+
     fn of(&self, expr: &Expr) -> Option<TimeKind> {
         match expr {
             Expr::Identifier(name) => *self.names.get(&name.value)?,
@@ -106,6 +132,17 @@ impl Kinds {
                 .of(expr)
                 .filter(|it| Some(*it) == kind_of_type(data_type)),
             Expr::Cast { data_type, .. } => kind_of_type(data_type),
+            Expr::BinaryOp {
+                left,
+                op: BinaryOperator::Plus,
+                right,
+            } if self.dialect == Dialect::Current
+                && may_be_span(left)
+                && !matches!(**right, Expr::Value(_)) =>
+            {
+                self.of(right)
+                    .or_else(|| self.of(left).filter(|_| !self.is_difference(left)))
+            }
             Expr::BinaryOp {
                 left,
                 op: BinaryOperator::Plus | BinaryOperator::Minus,
@@ -166,6 +203,20 @@ impl Visitor for Kinds {
                 .for_each(|it| self.add(&it.name.value, None));
         }
         ControlFlow::Continue(())
+    }
+}
+
+/// Whether it has the form of an interval, or of a difference of times.
+fn may_be_span(expr: &Expr) -> bool {
+    match expr {
+        Expr::Nested(inner) => may_be_span(inner),
+        Expr::Interval(_) | Expr::Value(_) => true,
+        Expr::BinaryOp { left, op, right } => match op {
+            BinaryOperator::Plus => may_be_span(left) && may_be_span(right),
+            BinaryOperator::Minus => may_be_span(left) || !may_be_span(right),
+            _ => false,
+        },
+        _ => false,
     }
 }
 

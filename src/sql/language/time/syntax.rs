@@ -11,11 +11,16 @@ use klamm_sql_functions::Target;
 
 use super::kinds::{Kinds, arguments_of, kind_of_type, name_of, text_of};
 use super::patterns;
-use crate::Sources;
 use crate::walk::{visit_expressions_mut, visit_mut};
+use crate::{Dialect, Sources};
 
-pub fn rewrite(statement: &mut ast::Statement, sources: &Sources, is_in_utc: bool) -> Result<()> {
-    let kinds = Kinds::new(statement, sources, false);
+pub fn rewrite(
+    statement: &mut ast::Statement,
+    sources: &Sources,
+    dialect: Dialect,
+    is_in_utc: bool,
+) -> Result<()> {
+    let kinds = Kinds::new(statement, sources, dialect, false);
     let mut rewriter = Rewriter { kinds, is_in_utc };
     visit_mut(statement, &mut rewriter)
         .break_value()

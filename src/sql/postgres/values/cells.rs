@@ -1,6 +1,5 @@
 //! A result's values in PostgreSQL's text and binary formats.
 
-use std::fmt::{Display, LowerExp};
 use std::sync::Arc;
 
 use anyhow::{Context, Result};
@@ -116,17 +115,30 @@ pub fn cell_text(values: &ArrayRef, row: usize, kind: PgType) -> Result<String> 
     })
 }
 
-/// With an exponent if it is tiny, or has more than `digits` before its point.
-fn float_text(number: impl Display + LowerExp, digits: u32) -> String {
-    let scientific = format!("{number:e}");
-    match scientific
-        .split_once('e')
-        .and_then(|(mantissa, exponent)| Some((mantissa, exponent.parse::<i32>().ok()?)))
-    {
-        None => scientific.replace("inf", "Infinity"),
-        Some((_, exponent)) if (-4..digits as i32).contains(&exponent) => number.to_string(),
-        Some((mantissa, exponent)) => format!("{mantissa}e{exponent:+03}"),
-    }
+/// With an exponent if it is tiny, or has more than `digits` before its point. Unlike `Display`, the library rounds a last digit to even, as PostgreSQL does.
+fn float_text(number: impl zmij::Float, digits: u32) -> String {
+    let mut buffer = zmij::Buffer::new();
+    let shortest = buffer.format(number);
+    let (sign, unsigned) = shortest.split_at(usize::from(shortest.starts_with('-')));
+    let (mantissa, exponent) = unsigned.split_once('e').unwrap_or((unsigned, "0"));
+    let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
+    let all = [whole, fraction].concat();
+    let zeros = all.len() - all.trim_start_matches('0').len();
+    let exponent = exponent.parse().unwrap_or(0) + whole.len() as i32 - 1 - zeros as i32;
+    let significant = all.trim_matches('0');
+    let point = |before: usize| match significant.split_at_checked(before) {
+        Some((whole, fraction)) if !fraction.is_empty() => format!("{whole}.{fraction}"),
+        _ => format!("{significant:0<before$}"),
+    };
+    let text = match (significant, exponent) {
+        ("", _) => "0".into(),
+        ("inf", _) => "Infinity".into(),
+        ("NaN", _) => "NaN".into(),
+        (_, -4..0) => format!("0.{}{significant}", "0".repeat((-1 - exponent) as usize)),
+        (_, 0..) if exponent < digits as i32 => point(exponent as usize + 1),
+        _ => format!("{}e{exponent:+03}", point(1)),
+    };
+    [sign, &text].concat()
 }
 
 fn items_at(lists: &ArrayRef, row: usize, kind: PgType) -> Result<ArrayRef> {

@@ -1,6 +1,5 @@
 //! [`Column`]: writes many values of one array. The most usual values take no allocation and no look at the array's type.
 
-use std::fmt::Write;
 use std::ops::Range;
 
 use anyhow::Result;
@@ -110,9 +109,13 @@ impl Column {
             Usual::Texts(offsets, bytes) => {
                 out.put_slice(&bytes[offsets[row] as usize..offsets[row + 1] as usize])
             }
-            Usual::Doubles(numbers) if PLAIN_MAGNITUDES.contains(&numbers[row].abs()) => {
-                write!(out, "{}", numbers[row])?
-            }
+            Usual::Doubles(numbers) if PLAIN_MAGNITUDES.contains(&numbers[row].abs()) => out
+                .put_slice(
+                    zmij::Buffer::new()
+                        .format(numbers[row])
+                        .trim_end_matches(".0")
+                        .as_bytes(),
+                ),
             Usual::Timestamps(micros)
                 if micros[row] >= 0
                     && let Ok(time) = Timestamp::from_microsecond(micros[row]) =>
