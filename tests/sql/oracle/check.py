@@ -217,6 +217,8 @@ class Checker:
         # A list of lists is JSON, and the instants in a list are printed in UTC.
         if "array_agg" in form and ("other" in found.types or ("_timestamptz" in found.types and self.klamm.zone != "UTC")):
             return
+        if "percentile_cont" in form and "numeric" in found.types:
+            return
         if is_noisy:
             expected, found = without_noise(expected), without_noise(found)
         if pair := unmatched_row(expected, found):

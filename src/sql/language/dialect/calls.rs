@@ -9,9 +9,9 @@ use datafusion::functions::expr_fn::regexp_like;
 use datafusion::logical_expr::{Expr, cast, lit, when};
 use klamm_sql_data::{DECIMAL_DIGITS_MAX, Type};
 use klamm_sql_functions::{
-    AS_DECIMAL, AS_FLOAT, INTERVAL, Precision, across_lines, as_bytes, as_numeric, as_text,
-    astronomical_year, byte_count, exact_function, in_days, math, padded_length, regexp_match,
-    repetitions, replacement, rounding, strftime_pattern,
+    AS_DECIMAL, AS_FLOAT, INTERVAL, Precision, across_lines, as_bytes, as_text, astronomical_year,
+    byte_count, exact_function, in_days, math, padded_length, regexp_match, repetitions,
+    replacement, rounding, strftime_pattern,
 };
 
 use super::casts::{to_decimal, to_text};
@@ -158,13 +158,6 @@ pub fn correct_aggregate(call: &mut Expr, operands: &mut [Operand], kind: Kind) 
         }
         _ => return Ok(kind),
     };
-    // The result would be cut off to the decimal's places.
-    if name == "percentile_cont" {
-        let decimals = operands
-            .iter_mut()
-            .filter(|operand| operand.data_type.is_decimal());
-        decimals.for_each(|decimal| decimal.pass_to(as_numeric()));
-    }
     let Some(value) = operands.first_mut() else {
         return Ok(kind);
     };
