@@ -5,6 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 
 use klamm::model::queue::AcknowledgeType::Accept;
 use klamm_harness::eventually;
+use klamm_harness::wait::retry;
 use rustix::process::Signal;
 
 use crate::*;
@@ -406,6 +407,9 @@ fn a_worker_names_what_keeps_jobs_from_it_or_from_their_end() {
     let worker = queue.spawn("queue work jobs -g workers -- true");
     worker.wait_for_log("dlq.workers can't take dead letters");
     worker.wait_for_log("has deleted up to 3 records");
+    retry("the worker joins", || {
+        queue.try_run("queue describe workers")
+    });
     queue.append(1);
     eventually("the worker runs", || queue.described()["done"] == 1);
     queue.broker.kill();
