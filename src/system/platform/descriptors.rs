@@ -11,13 +11,15 @@
 //! | the rest | also clients' connections |
 
 use std::io;
-use std::os::fd::{AsFd, AsRawFd};
+use std::os::fd::{AsFd, AsRawFd, OwnedFd, RawFd};
 
 use rustix::process::{Resource, getrlimit};
 
 /// A node without logs and clients has about this many open: its threads' event queues, listeners, links and metadata.
 const OF_IDLE_NODE: u64 = 80;
 const LOGS_MIN: u64 = 8;
+/// Half of the smallest reserve.
+const SPARE_MIN: usize = 12;
 /// A lower limit leaves nothing for clients, beside an idle node and the reserves.
 pub const LIMIT_MIN: u64 = 128;
 
@@ -45,11 +47,25 @@ impl Holder {
         u64::from(descriptor.as_fd().as_raw_fd().unsigned_abs()) < limit.saturating_sub(withheld)
     }
 
-    /// Whether it may keep the next descriptor.
+    /// Whether it may open a file and keep the descriptor.
+    ///
+    /// A short job may take the free low number first, so that the file gets a number in the reserve. To keep such files
+    /// from filling the reserve, a dozen further numbers must be free.
     pub fn has_room(self) -> bool {
-        let next = rustix::io::fcntl_dupfd_cloexec(io::stderr(), 0);
-        next.is_ok_and(|descriptor| self.may_keep(descriptor))
+        free_from(0).is_ok_and(|descriptor| self.may_keep(descriptor))
+            && free_numbers().nth(SPARE_MIN).is_some()
     }
+}
+
+/// A descriptor with the lowest free number from `first` on.
+fn free_from(first: RawFd) -> rustix::io::Result<OwnedFd> {
+    rustix::io::fcntl_dupfd_cloexec(io::stderr(), first)
+}
+
+/// In ascending order. Each is taken only for a moment.
+fn free_numbers() -> impl Iterator<Item = RawFd> {
+    let free = |first| free_from(first).ok().map(|free| free.as_raw_fd());
+    std::iter::successors(free(0), move |number| free(number + 1))
 }
 
 /// The limit of open files, `ulimit -n`.
