@@ -1,11 +1,13 @@
 //! Gives errors the codes by which drivers tell them apart.
 
 use std::error::Error;
+use std::panic::AssertUnwindSafe;
 
 use datafusion::arrow::error::ArrowError;
 use datafusion::error::DataFusionError;
 use datafusion::sql::sqlparser::parser::ParserError;
 use datafusion::sql::sqlparser::tokenizer::TokenizerError;
+use futures_util::FutureExt;
 use klamm_client::ClientError;
 use klamm_command::output::escape;
 use klamm_model::ErrorCode;
@@ -44,6 +46,7 @@ pub enum Code {
     LimitExceeded,
     Cancelled,
     ClusterFailure,
+    Internal,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -89,6 +92,7 @@ impl Code {
             Code::LimitExceeded => "54000",
             Code::Cancelled => "57014",
             Code::ClusterFailure => "58000",
+            Code::Internal => "XX000",
         }
     }
 
@@ -135,6 +139,13 @@ impl Code {
             _ => return None,
         })
     }
+}
+
+/// Makes a panic, such as DataFusion's on some extreme values, fail the statement instead of ending the connection.
+pub async fn catch_panic<T>(work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
+    let message = "internal error: this is a bug in Klamm, and the worker's log has the details";
+    let outcome = AssertUnwindSafe(work).catch_unwind().await;
+    outcome.map_err(|_| Code::Internal.with(message))?
 }
 
 pub fn classify(error: anyhow::Error) -> Failure {

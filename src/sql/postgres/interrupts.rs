@@ -13,7 +13,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 use uuid::Uuid;
 
-use super::errors::Code;
+use super::errors::{Code, catch_panic};
 use super::wire::Reader;
 
 /// A client cancels a query by sending its two random numbers on another connection.
@@ -74,7 +74,7 @@ impl Interrupts {
             _ = self.cancellations.changed() => "the statement was cancelled",
             () = sleep_until(self.deadline.unwrap_or_else(Instant::now)), if self.deadline.is_some() => "the statement has exceeded statement_timeout",
             () = self.reader.closed() => "the client has left",
-            outcome = work => return outcome,
+            outcome = catch_panic(work) => return outcome,
         };
         bail!(Code::Cancelled.with(reason))
     }
