@@ -253,10 +253,13 @@ fn as_decimal(number: f64) -> Option<(f64, usize)> {
 
 /// The digits are exact, whereas each factor would add the rounding error of the base.
 fn numeric_power(base: f64, exponent: f64) -> f64 {
-    let exact = as_decimal(base)
-        .map(|(digits, places)| digits.powf(exponent) / POWERS[places].powf(exponent));
-    (exact.filter(|power| power.is_normal() && is_whole(exponent) && exponent.abs() < 20.0))
-        .unwrap_or_else(|| base.powf(exponent))
+    let exactly = || {
+        let (digits, places) = as_decimal(base)?;
+        Some(digits.powf(exponent) / POWERS[places].powf(exponent))
+    };
+    let is_repeated_product = is_whole(exponent) && exponent.abs() < 20.0;
+    let exact = is_repeated_product.then(exactly).flatten();
+    (exact.filter(|power| power.is_normal())).unwrap_or_else(|| base.powf(exponent))
 }
 
 /// With doubles, 1 % 0.1 would be almost 0.1.

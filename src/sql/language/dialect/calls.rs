@@ -83,12 +83,7 @@ pub fn correct_function(
             count.change(|count| repetitions().call(vec![text.expr.clone(), count]))
         }
         ("lpad" | "rpad", [_, length, ..]) => length.pass_to(padded_length()),
-        ("to_char", [span, _])
-            if matches!(
-                span.data_type,
-                DataType::Duration(_) | DataType::Interval(_)
-            ) =>
-        {
+        ("to_char", [span, _]) if span.is_span() => {
             return plan_err!("to_char doesn't take an interval: cast it to TEXT, or use extract");
         }
         ("to_char", [time, pattern])

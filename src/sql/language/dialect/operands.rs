@@ -39,10 +39,19 @@ impl Operand {
         }
     }
 
+    /// Whether it is an interval, or a difference of times.
+    pub fn is_span(&self) -> bool {
+        is_span(&self.data_type)
+    }
+
     /// The text, if it is a literal.
     pub fn text(&self) -> Option<&str> {
         self.expr.as_literal()?.try_as_str()?
     }
+}
+
+pub fn is_span(data_type: &DataType) -> bool {
+    matches!(data_type, DataType::Interval(_) | DataType::Duration(_))
 }
 
 pub fn take_all(operands: &mut [Operand]) -> Vec<Expr> {

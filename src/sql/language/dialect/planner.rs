@@ -9,6 +9,7 @@ use datafusion::sql::sqlparser::ast::BinaryOperator::{
 };
 use klamm_sql_functions::{INTERVAL, as_interval, as_json, scale_interval};
 
+use super::operands::is_span;
 use super::untyped::{common_type, give_time_type, give_type};
 
 #[derive(Debug)]
@@ -82,8 +83,6 @@ impl ExprPlanner for Operators {
         }
         let [left, right] = [&expr.left, &expr.right]
             .map(|operand| operand.get_type(input).unwrap_or(DataType::Null));
-        let is_span =
-            |kind: &DataType| matches!(kind, DataType::Interval(_) | DataType::Duration(_));
         let is_factor = |kind: &DataType| kind.is_numeric() || kind.is_null();
         let scale = |span: Expr, kind: DataType, operator, mut factor| {
             give_type(&mut factor, &DataType::Float64);

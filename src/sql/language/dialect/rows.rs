@@ -149,6 +149,9 @@ fn quantify(
             )));
         }
     };
+    let typed = Vec::from_iter(items.iter().filter(|item| !matches!(item, Expr::Value(_))));
+    let value = &with_common_type(value, &typed);
+    let items = Vec::from_iter(items.iter().map(|item| with_common_type(item, &typed)));
     let tests = || {
         Vec::from_iter(
             items
@@ -169,6 +172,18 @@ fn quantify(
         (_, Quantifier::Any) => joined("OR", &tests()),
         (_, Quantifier::All) => joined("AND", &tests()),
     }))
+}
+
+/// A literal in quotes has the type of the whole array, not that of the item or value that it is compared with.
+fn with_common_type(expr: &Expr, typed_items: &[&Expr]) -> Expr {
+    match text_of(expr) {
+        Some(_) if !typed_items.is_empty() => {
+            let holes = Vec::from_iter((0..=typed_items.len()).map(|index| format!("${index}")));
+            let arguments = [&[expr], typed_items].concat();
+            fill(&format!("coalesce({})", holes.join(", ")), &arguments)
+        }
+        _ => expr.clone(),
+    }
 }
 
 /// With `AND` or `OR`. A long chain of those would overflow the optimiser's stack, and `IN` has the same rules for null.

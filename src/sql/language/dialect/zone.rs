@@ -40,10 +40,10 @@ impl Zone<'_> {
                 return self.correct_call(call.name(), arguments, result);
             }
             (Expr::BinaryExpr(binary), [left, right]) => match binary.op {
-                Operator::Plus | Operator::Minus if is_instant(left) && is_span(right) => {
+                Operator::Plus | Operator::Minus if is_instant(left) && right.is_span() => {
                     return Ok(Some(self.add(left, binary.op, right)));
                 }
-                Operator::Plus if is_span(left) && is_instant(right) => {
+                Operator::Plus if left.is_span() && is_instant(right) => {
                     return Ok(Some(self.add(right, binary.op, left)));
                 }
                 Operator::Minus => self.unify(operands, &[0, 1])?,
@@ -252,11 +252,4 @@ fn has_range_of_days(call: &WindowFunctionParams, operands: &[Operand]) -> bool 
 
 fn is_instant(operand: &Operand) -> bool {
     operand.kind == Kind::Instant && matches!(operand.data_type, DataType::Timestamp(..))
-}
-
-fn is_span(operand: &Operand) -> bool {
-    matches!(
-        operand.data_type,
-        DataType::Interval(_) | DataType::Duration(_)
-    )
 }

@@ -105,6 +105,66 @@ async fn positions_and_literals_mean_what_they_do_in_postgresql() {
     );
 }
 
+/// The random comparison finds these only after thousands of steps.
+#[tokio::test]
+async fn rare_combinations_have_the_text_that_postgresql_gives() {
+    let rig = Rig::of(&ROWS);
+    for (expression, text) in [
+        (
+            "'2026-01-31 10:00' = ALL (ARRAY[NULL::timestamp, DATE '2026-01-31'])",
+            "false",
+        ),
+        (
+            "DATE '2026-01-31' = ANY (ARRAY['2026-01-31 10:00', TIMESTAMP '2026-01-01'])",
+            "false",
+        ),
+        (
+            "coalesce(NULL::date, '2026-01-31 10:00', TIMESTAMP '2026-01-01')::time",
+            "10:00:00",
+        ),
+        (
+            "DATE '2026-01-31' BETWEEN '2026-01-31 10:00' AND TIMESTAMP '2026-02-01'",
+            "true",
+        ),
+        (
+            "DATE '2026-01-30' + INTERVAL '1 day' = '2026-01-31 10:00'",
+            "false",
+        ),
+        (
+            "nullif(DATE '2026-01-31', TIMESTAMP '2026-01-01')",
+            "2026-01-31",
+        ),
+        (
+            "nullif(INTERVAL '24 hours', INTERVAL '1 day') IS NULL",
+            "true",
+        ),
+        (
+            "CASE INTERVAL '24 hours' WHEN INTERVAL '1 day' THEN 1 END",
+            "1",
+        ),
+        ("make_date(-1, 2, 28) - make_date(1, 2, 28)", "-366"),
+        ("make_time(1, 2, 3) = TIME '01:02:03'", "true"),
+        (r"length('\xc3a9'::bytea)", "2"),
+        (r"'\x61'::bytea || 'b'", r"\x6162"),
+        (r"'\x61'::bytea || 'b'::text", r"\x61b"),
+        ("array_append(ARRAY['a'], '{b}')", r#"{a,"{b}"}"#),
+        ("1.19 ^ 3", "1.685159"),
+        ("9999999999.99 % 0.1", "0.09"),
+        ("'-0'::jsonb", "0"),
+    ] {
+        let rows = rig.once(&format!("SELECT ({expression})::text AS v")).await;
+        let expected = serde_json::json!({"v": text}).to_string();
+        assert_eq!(rows.expect(expression), [expected], "{expression}");
+    }
+}
+
+#[tokio::test]
+async fn a_row_that_the_filter_drops_causes_no_error() {
+    let query = "SELECT s, 1125 / (n - 250) AS v FROM t WHERE s = 'a'";
+    let rows = Rig::of(&ROWS).once(query).await;
+    assert_eq!(rows.unwrap(), [r#"{"s":"a","v":1}"#]);
+}
+
 #[tokio::test]
 async fn a_condition_on_metadata_keeps_equal_rows_equal() {
     let rig = Rig::of(&[r#"a {"n": 1}"#; 3]);
