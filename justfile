@@ -26,7 +26,8 @@ advisories:
 # Pins the dependencies of the Python packages in each requirements.in, in the requirements.txt beside it; needs uv
 lock-python *ARGS:
     for file in $(git ls-files '*/requirements.in'); do \
-        uv pip compile --quiet --universal --python-version 3.15 --no-annotate --custom-compile-command 'just lock-python' \
+        python=$(cat "${file%/*}/.python-version" 2>/dev/null || echo 3.15); \
+        uv pip compile --quiet --universal --python-version "$python" --no-annotate --custom-compile-command 'just lock-python' \
             {{ARGS}} "$file" --output-file "${file%.in}.txt" || exit; \
     done
 

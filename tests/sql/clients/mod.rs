@@ -72,7 +72,7 @@ impl Listener {
         psql
     }
 
-    /// Sends the commands over one connection, and goes on after an error.
+    /// Runs the commands in one psql session. A command that fails doesn't stop the later commands.
     fn script(&self, commands: &[&str]) -> Ended {
         let arguments = commands.iter().flat_map(|command| ["--command", command]);
         Ended(self.command().args(arguments).output().unwrap())
@@ -112,13 +112,23 @@ fn python_of(folder: &str) -> String {
 }
 
 #[test]
-#[ignore = "needs PostgreSQL and `cargo build -p klamm-sql`, and downloads the tools"]
+#[ignore = "needs PostgreSQL, Go and `cargo build -p klamm-sql`, and downloads the tools"]
 fn the_analysts_tools_of_the_manual_list_and_read_topics() {
     let ((_server, listener), database) = (shop(), PostgreSql::start());
-    let mut tools = Command::new(python_of("tools"));
-    let table = run(tools
-        .arg(file("tests/sql/tools/tools.py"))
-        .args([listener.port.clone(), database.connection_string()]));
+    let python = |folder: &str, script: &str| {
+        let mut python = Command::new(python_of(folder));
+        python.arg(file(&format!("tests/sql/{folder}/{script}")));
+        python.arg(&listener.port);
+        python
+    };
+    let mut pgx = Command::new("go");
+    pgx.current_dir(file("tests/sql/pgx"));
+    let table = [
+        run(python("tools", "tools.py").arg(database.connection_string())),
+        run(&mut python("superset", "check.py")),
+        run(pgx.args(["run", "-buildvcs=false", ".", &listener.port])),
+    ]
+    .concat();
     let path = file("docs/guides/postgresql-clients.md");
     let page = fs::read_to_string(&path).unwrap();
     let (before, rest) = page.split_at(page.find("| Tool |").unwrap());
@@ -196,10 +206,21 @@ fn topics_look_like_postgresql_tables_to_psql_and_dashboards() {
     assert_eq!(db.psql(series), "1769860800|2");
 }
 
+#[test]
+#[ignore = "needs psql, and `cargo build -p klamm-sql`"]
+fn a_panic_fails_the_statement_and_leaves_the_connection_open() {
+    let (_server, db) = shop();
+    let panics =
+        "SELECT approx_percentile_cont(0.5, 9223372036854775807) WITHIN GROUP (ORDER BY 1)";
+    let ended = db.script(&[panics, "SELECT count(*) FROM orders"]);
+    assert_mentions(&ended.stderr(), &["internal error"]);
+    assert_eq!(ended.stdout(), "2\n");
+}
+
 /// The programs themselves haven't been tried.
 #[test]
 #[ignore = "needs psql, and `cargo build -p klamm-sql`"]
-fn postgresql_queries_like_those_of_dbeaver_metabase_superset_and_pgx_work() {
+fn postgresql_queries_like_those_of_dbeaver_and_metabase_work() {
     let (_server, db) = shop();
     for (query, expected) in [
         ("SELECT n.oid, n.* FROM pg_catalog.pg_namespace n WHERE nspname = 'public'", "2200|2200|public|10|"),
