@@ -232,16 +232,20 @@ mod tests {
 
     const START: i64 = 1_000_000;
 
-    /// A partition with mixed results gets a current record each second, and those that `others` returns for the wall clock's time.
-    /// Nothing is confirmed during the `outage`. Returns its watermark before each of the others, with that record's time.
-    fn watermarks(outage: std::ops::Range<i64>, others: impl Fn(i64) -> i64) -> Vec<(i64, i64)> {
+    /// Two producers each write a record per second to a partition with mixed results. The first stamps the current time. The second
+    /// stamps `second_time(now)`, and is silent during the `outage`. Returns the watermark that each of its records met, and the
+    /// record's time.
+    fn watermarks(
+        outage: std::ops::Range<i64>,
+        second_time: impl Fn(i64) -> i64,
+    ) -> Vec<(i64, i64)> {
         let config = Config::new("test").wait_for_idle_partitions();
         let (mut input, mut highest, mut seen) = (InputTime::new(1), NO_TIME, Vec::new());
         for now in (START..START + 300_000).step_by(1000) {
             input.record(now, now);
             if !outage.contains(&now) {
-                seen.push((highest, others(now)));
-                input.record(others(now), now);
+                seen.push((highest, second_time(now)));
+                input.record(second_time(now), now);
                 input.follow_upstream(false, Some(now), &config);
             }
             highest = highest.max(input.progress().watermark);
