@@ -34,6 +34,7 @@ FROM columns;
 CREATE VIEW pg_type AS
 SELECT oid, name AS typname, 11 AS typnamespace, size AS typlen, 'b' AS typtype, ',' AS typdelim, item AS typelem,
        of_array AS typarray, 0 AS typrelid, 0 AS typbasetype, -1 AS typtypmod, 0 AS typcollation, false AS typnotnull,
+       NULL::text AS typdefault,
        CASE WHEN item <> 0 THEN 'A' WHEN name = 'bool' THEN 'B' WHEN name = 'interval' THEN 'T' WHEN name ~ '^(date|time)' THEN 'D'
             WHEN name ~ '^(int|float|numeric|oid)' THEN 'N' WHEN name ~ 'text|char|name' THEN 'S' ELSE 'U' END AS typcategory,
        CASE item WHEN 0 THEN name || 'in' ELSE 'array_in' END AS typinput,
