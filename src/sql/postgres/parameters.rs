@@ -264,7 +264,7 @@ fn literal(kind: Scalar, text: &str) -> Result<Expr> {
             ))));
         }
         Scalar::Numeric => return decimal(text.trim()),
-        Scalar::Interval => return Ok(fill("INTERVAL $0", &[&string(&spell_out_clock(text))])),
+        Scalar::Interval => return Ok(fill("INTERVAL $0", &[&string(&text.replace(',', " "))])),
         Scalar::Date | Scalar::Timestamp => string(without_offset("2026-01-31".len())),
         Scalar::Time => string(without_offset(0)),
         Scalar::Timestamptz
@@ -315,23 +315,4 @@ fn decimal(text: &str) -> Result<Expr> {
         &format!("$0::DECIMAL({}, {scale})", precision.max(1)),
         &[&string(text)],
     ))
-}
-
-/// Turns `1 day 2:30:00` into `1 day 2 hours 30 minutes 00 seconds`.
-fn spell_out_clock(interval: &str) -> String {
-    let spelled = interval.split([' ', ',']).map(|word| {
-        if !word.contains(':') {
-            return format!("{word} ");
-        }
-        let lacks_hours = word.contains('.') && word.matches(':').count() == 1;
-        let sign = if word.starts_with('-') { "-" } else { "" };
-        let parts = word
-            .trim_start_matches(['+', '-'])
-            .splitn(3, ':')
-            .zip(&["hours", "minutes", "seconds"][lacks_hours.into()..]);
-        parts
-            .map(|(number, unit)| format!("{sign}{number} {unit} "))
-            .collect()
-    });
-    String::from_iter(spelled).trim().into()
 }

@@ -17,7 +17,10 @@ pub use patterns::{
     across_lines, byte_count, padded_length, regexp_match, repetitions, replacement,
     strftime_pattern,
 };
-pub use times::{INTERVAL, add_in_zone, as_interval, astronomical_year, scale_interval, with_zone};
+pub use times::{
+    INTERVAL, add_in_zone, as_interval, astronomical_year, interval_in_units, scale_interval,
+    spell_out_clock, with_zone,
+};
 
 /// The functions that a query, or a correction of its syntax, calls by name.
 pub fn postgres_functions() -> Vec<ScalarUDF> {

@@ -1,9 +1,10 @@
 //! Arithmetic on intervals and timestamps.
 
-use std::sync::Arc;
+use std::borrow::Cow;
+use std::sync::{Arc, LazyLock};
 
 use datafusion::arrow::array::AsArray;
-use datafusion::arrow::datatypes::DataType::{self, Duration, Float64, Int64};
+use datafusion::arrow::datatypes::DataType::{self, Duration, Float64, Int64, Utf8};
 use datafusion::arrow::datatypes::{
     DurationMicrosecondType, Float64Type, Int64Type, IntervalMonthDayNano,
     IntervalMonthDayNanoType, IntervalUnit, TimeUnit, TimestampMicrosecondType,
@@ -15,6 +16,7 @@ use jiff::civil::{DateTime, date};
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Span, Timestamp};
 use klamm_sql_data::{MICROS_PER_DAY, Type};
+use regex::{Captures, Regex};
 
 use super::kernel::{by_column, by_row};
 use crate::zone_named;
@@ -36,6 +38,33 @@ pub fn as_interval() -> ScalarUDF {
             interval(0, micros / MICROS_PER_DAY, micros % MICROS_PER_DAY)
         },
     )
+}
+
+/// Prepares the text of an interval for Arrow, which reads only numbers with units.
+pub fn interval_in_units() -> ScalarUDF {
+    by_row("interval_in_units", &[Utf8], Utf8, |row| {
+        Ok(spell_out_clock(row.text(0)).into_owned())
+    })
+}
+
+/// Turns `1 day 2:30:00` into `1 day 2 hours 30 minutes 00 seconds`. With a fraction, two parts are minutes and seconds.
+pub fn spell_out_clock(interval: &str) -> Cow<'_, str> {
+    static CLOCK: LazyLock<Regex> = LazyLock::new(|| {
+        let parts = r"\d+(:[0-5]?\d){1,2}|(\d+:)?[0-5]?\d:[0-5]?\d\.\d+";
+        let clock = format!(r"(?<before>^\s*|[a-zA-Z]\s+)(\+|(?<sign>-))?(?<parts>{parts})\s*$");
+        Regex::new(&clock).expect("the pattern is valid")
+    });
+    CLOCK.replace(interval, |clock: &Captures<'_>| {
+        let sign = clock.name("sign").map_or("", |sign| sign.as_str());
+        let (first, rest) = clock["parts"].split_once(':').unwrap_or_default();
+        let (hours, minutes, seconds) = match rest.split_once(':') {
+            Some((minutes, seconds)) => (first, minutes, seconds),
+            None if rest.contains('.') => ("0", first, rest),
+            None => (first, rest, "0"),
+        };
+        let before = &clock["before"];
+        format!("{before}{sign}{hours} hours {sign}{minutes} minutes {sign}{seconds} seconds")
+    })
 }
 
 /// Multiplies or divides an interval by a number. A fraction of a month becomes days, and a fraction of a day a time.

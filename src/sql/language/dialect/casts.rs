@@ -5,7 +5,8 @@ use datafusion::functions::expr_fn::round;
 use datafusion::logical_expr::{Expr, cast, lit};
 use klamm_sql_data::DECIMAL_DIGITS_MAX;
 use klamm_sql_functions::{
-    INTERVAL, Precision, as_bytes, as_interval, as_items, as_text, in_digits, rounding, within_real,
+    INTERVAL, Precision, as_bytes, as_interval, as_items, as_text, in_digits, interval_in_units,
+    rounding, within_real,
 };
 
 use super::kind::Kind;
@@ -17,6 +18,7 @@ pub fn correct(value: &mut Operand, target: &DataType) {
         (_, DataType::Utf8) => to_text(value),
         (DataType::Utf8, DataType::Binary) => value.pass_to(as_bytes()),
         (DataType::Utf8, DataType::List(_)) => value.pass_to(as_items()),
+        (DataType::Utf8, &INTERVAL) => value.pass_to(interval_in_units()),
         (DataType::Duration(_), &INTERVAL) => value.pass_to(as_interval()),
         // Like an integer, a quotient of integers counts milliseconds.
         (DataType::Float64, DataType::Timestamp(..)) if value.kind == Kind::Numeric => {

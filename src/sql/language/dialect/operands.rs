@@ -6,7 +6,9 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::common::{Result, ScalarValue, plan_err};
 use datafusion::logical_expr::{Expr, Operator, ScalarUDF, cast};
 use klamm_sql_data::Type;
-use klamm_sql_functions::{INTERVAL, as_bytes, as_interval, as_numeric, comparable, in_days};
+use klamm_sql_functions::{
+    INTERVAL, as_bytes, as_interval, as_numeric, comparable, in_days, interval_in_units,
+};
 
 use super::kind::Kind;
 use crate::decimals::decimal;
@@ -144,7 +146,10 @@ fn unify(operands: &mut [Operand], group: &[usize]) -> Result<()> {
                 operand.cast_to(Type::Timestamp.to_arrow())
             }
             (DataType::Duration(_), _) if has_interval => operand.pass_to(as_interval()),
-            (_, Some(_)) if has_interval => operand.cast_to(INTERVAL),
+            (_, Some(_)) if has_interval => {
+                operand.pass_to(interval_in_units());
+                operand.cast_to(INTERVAL)
+            }
             (_, Some(_)) if has_bytes => operand.pass_to(as_bytes()),
             (_, Some(_)) if has_boolean => operand.cast_to(DataType::Boolean),
             _ => {}

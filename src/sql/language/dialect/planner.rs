@@ -107,15 +107,11 @@ impl ExprPlanner for Operators {
             Arrow | LongArrow if left.is_nested() => expr.left = as_json().call(vec![expr.left]),
             Arrow | LongArrow => {}
             Plus if matches!(left, DataType::Timestamp(..)) => {
-                give_type(&mut expr.right, &INTERVAL)
+                give_time_type(&mut expr.right, &INTERVAL)
             }
             Minus if left == DataType::Date32 => give_time_type(&mut expr.right, &left),
-            _ if is_comparison && matches!(left, DataType::Duration(_)) => {
-                give_time_type(&mut expr.right, &left)
-            }
-            _ if is_comparison && matches!(right, DataType::Duration(_)) => {
-                give_time_type(&mut expr.left, &right)
-            }
+            _ if is_comparison && is_span(&left) => give_time_type(&mut expr.right, &left),
+            _ if is_comparison && is_span(&right) => give_time_type(&mut expr.left, &right),
             _ if is_comparison => {}
             _ if left.is_numeric() => give_type(&mut expr.right, &left),
             _ if right.is_numeric() => give_type(&mut expr.left, &right),

@@ -8,7 +8,7 @@ use datafusion::sql::sqlparser::ast::{
     FunctionArgumentClause, FunctionArguments, Ident, UnaryOperator, Value, VisitorMut,
 };
 use klamm_sql_data::DECIMAL_DIGITS_MAX;
-use klamm_sql_functions::{AS_DECIMAL, AS_FLOAT};
+use klamm_sql_functions::{AS_DECIMAL, AS_FLOAT, spell_out_clock};
 
 use super::rows;
 use crate::{arguments_of, fill, text_of, visit_mut};
@@ -89,6 +89,16 @@ fn corrected(expr: &mut Expr) -> Result<Option<Expr>> {
         // Some functions need a plain literal.
         Expr::Nested(literal) if text_of(literal).is_some() => Some((**literal).clone()),
         Expr::TypedString(literal) => cast(&Expr::Value(literal.value.clone()), &literal.data_type),
+        Expr::Interval(ast::Interval {
+            value,
+            leading_field: None,
+            ..
+        }) => {
+            if let Some(text) = text_of(value) {
+                **value = Expr::value(Value::SingleQuotedString(spell_out_clock(&text).into()));
+            }
+            None
+        }
         Expr::Like {
             pattern,
             escape_char,

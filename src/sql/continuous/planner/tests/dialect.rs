@@ -151,6 +151,11 @@ async fn rare_combinations_have_the_text_that_postgresql_gives() {
         ("1.19 ^ 3", "1.685159"),
         ("9999999999.99 % 0.1", "0.09"),
         ("'-0'::jsonb", "0"),
+        ("INTERVAL '1 day -02:30'", "1 day -02:30:00"),
+        ("'36:00:05.25'::interval", "36:00:05.25"),
+        ("(TIMESTAMP '2026-01-31' + '01:30')::time", "01:30:00"),
+        ("'1:05.5'::interval", "00:01:05.5"),
+        ("INTERVAL '90 minutes' = '01:30:00'", "true"),
     ] {
         let rows = rig.once(&format!("SELECT ({expression})::text AS v")).await;
         let expected = serde_json::json!({"v": text}).to_string();
