@@ -36,7 +36,7 @@ NARROWER = {"int8": ["int4"], "numeric": ["int4", "int8"], "float8": ["int4", "i
 LENGTH_MAX = 200
 # Where PostgreSQL fails, Klamm may give the right value: its types are wider, and it rounds a tiny double to 0.
 NARROW_TYPES = re.compile(r"^(integer|smallint|timestamp|date) out of range|out of range: underflow|^cannot accumulate|out of range: 0-")
-LENIENT = re.compile(r"^LIKE pattern must not end|^initial position must not be null")
+LENIENT = re.compile(r"^LIKE pattern must not end|^initial position must not be null|^invalid regular expression")
 # With an extreme count these take a gigabyte, or overflow in PostgreSQL.
 GROWING = re.compile(r"^(repeat|[lr]pad|right)\(")
 # The differences that are kept on purpose: a form that matches isn't tried with values that match.

@@ -3,8 +3,10 @@
 use std::mem::take;
 
 use datafusion::arrow::datatypes::DataType;
-use datafusion::common::{Result, ScalarValue, plan_err};
-use datafusion::logical_expr::{Expr, Operator, ScalarUDF, cast};
+use datafusion::common::{DFSchema, Result, ScalarValue, plan_err};
+use datafusion::logical_expr::{
+    Expr, ExprSchemable, LogicalPlan, Operator, Projection, ScalarUDF, cast,
+};
 use klamm_sql_data::Type;
 use klamm_sql_functions::{
     INTERVAL, as_bytes, as_interval, as_numeric, comparable, in_days, interval_in_units,
@@ -165,4 +167,30 @@ pub fn sortable(key: &mut Operand) {
         INTERVAL => key.change(in_days),
         _ => {}
     }
+}
+
+/// For `IN`, `ANY` and `ALL` with a subquery. Arrow would compare an interval's months, days and time in this order.
+pub fn compare_spans_by_length(test: &mut Expr, input: &DFSchema) -> Result<()> {
+    let (value, query) = match test {
+        Expr::InSubquery(test) => (&mut test.expr, &mut test.subquery),
+        Expr::SetComparison(test) => (&mut test.expr, &mut test.subquery),
+        _ => return Ok(()),
+    };
+    let schema = query.subquery.schema().clone();
+    let ([column], Ok(value_type)) = (&schema.columns()[..], value.get_type(input)) else {
+        return Ok(());
+    };
+    let types = [&value_type, schema.field(0).data_type()];
+    if !types.contains(&&INTERVAL) || !types.into_iter().all(is_span) {
+        return Ok(());
+    }
+    let length = |span: Expr, data_type: &DataType| match data_type {
+        DataType::Duration(_) => in_days(as_interval().call(vec![span])),
+        _ => in_days(span),
+    };
+    **value = length(take(value), types[0]);
+    let lengths = vec![length(column.clone().into(), types[1]).alias("length")];
+    let projection = Projection::try_new(lengths, query.subquery.clone())?;
+    query.subquery = LogicalPlan::Projection(projection).into();
+    Ok(())
 }

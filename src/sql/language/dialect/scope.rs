@@ -6,11 +6,13 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::{DataType, FieldRef};
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::common::{Column, DFSchema, Result};
-use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, Subquery, cast};
+use datafusion::logical_expr::{
+    Expr, ExprSchemable, LogicalPlan, Operator, Subquery, binary_expr, cast,
+};
 use klamm_sql_functions::shortened;
 
 use super::kind::Kind;
-use super::operands::{Operand, alike, unify_all};
+use super::operands::{Operand, alike, compare_spans_by_length, unify_all};
 use super::untyped::type_literals;
 use super::zone::{Zone, check_unmixed};
 use super::{calls, casts, operators};
@@ -42,7 +44,11 @@ impl Scope<'_> {
     }
 
     fn correct_node(&self, mut expr: Expr, kinds: Vec<Kind>) -> Result<(Expr, Kind)> {
+        if let Some(comparisons) = self.compare_separately(&expr, &kinds)? {
+            return Ok((comparisons, Kind::Other));
+        }
         let known = self.look_up(&mut expr, &kinds)?;
+        compare_spans_by_length(&mut expr, &self.schema)?;
         type_literals(&mut expr, &self.schema);
         let data_type = self.type_of(&expr);
         let (mut kinds, mut operands) = (kinds.into_iter(), Vec::new());
@@ -98,6 +104,43 @@ impl Scope<'_> {
             }
             _ => (expr, kind),
         })
+    }
+
+    /// Splits a `BETWEEN` or `IN` that compares an integer with both a double and an integer. DataFusion would round all three to
+    /// doubles. In PostgreSQL, only the constants of a list have a common type.
+    fn compare_separately(&self, test: &Expr, kinds: &[Kind]) -> Result<Option<Expr>> {
+        let (operators, connective, is_negated) = match test {
+            Expr::Between(range) => (
+                [Operator::GtEq, Operator::LtEq],
+                Operator::And,
+                range.negated,
+            ),
+            Expr::InList(list) => ([Operator::Eq; 2], Operator::Or, list.negated),
+            _ => return Ok(None),
+        };
+        let operands = children(test);
+        let (subject, values) = (operands[0], &operands[1..]);
+        let is_separate = |value: &Expr| connective == Operator::And || value.any_column_refs();
+        let is_integer = |operand: &Expr| self.type_of(operand).is_integer();
+        let has_double = (values.iter()).any(|value| self.type_of(value).is_floating());
+        let has_integer = values
+            .iter()
+            .any(|value| is_integer(value) && is_separate(value));
+        if !(is_integer(subject) && has_double && has_integer) {
+            return Ok(None);
+        }
+        let mut comparisons = Vec::new();
+        for (index, value) in values.iter().enumerate() {
+            let comparison =
+                binary_expr(subject.clone(), operators[index.min(1)], (*value).clone());
+            comparisons.push(
+                self.correct_node(comparison, vec![kinds[0], kinds[index + 1]])?
+                    .0,
+            );
+        }
+        let joined =
+            (comparisons.into_iter()).reduce(|all, next| binary_expr(all, connective, next));
+        Ok(joined.map(|joined| if is_negated { !joined } else { joined }))
     }
 
     /// The kind of a column or a subquery. A subquery is corrected, and a column of an outer query gets its corrected type.

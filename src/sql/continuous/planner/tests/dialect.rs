@@ -76,6 +76,14 @@ async fn positions_and_literals_mean_what_they_do_in_postgresql() {
         ),
         ("SELECT sum(g) FROM generate_series(1, 3) g", "6"),
         (
+            "SELECT count(*) FROM t WHERE n * INTERVAL '1 day' < ALL (SELECT u.at - TIMESTAMPTZ '2025-01-31' FROM t u)",
+            "1",
+        ),
+        (
+            "SELECT count(*) FROM t WHERE n + 9007199254740992 IN (n + 9007199254740993, x)",
+            "0",
+        ),
+        (
             "SELECT count(value) FROM generate_series(DATE '2026-01-01', DATE '2026-01-03', '1 day') g",
             "3",
         ),
@@ -154,6 +162,10 @@ async fn rare_combinations_have_the_text_that_postgresql_gives() {
         ("INTERVAL '1 day -02:30'", "1 day -02:30:00"),
         ("'36:00:05.25'::interval", "36:00:05.25"),
         ("(TIMESTAMP '2026-01-31' + '01:30')::time", "01:30:00"),
+        (
+            "9007199254740992 BETWEEN 9007199254740993 AND 1e16::float8",
+            "false",
+        ),
         ("'1:05.5'::interval", "00:01:05.5"),
         ("INTERVAL '90 minutes' = '01:30:00'", "true"),
     ] {
