@@ -151,7 +151,7 @@ async fn rare_combinations_have_the_text_that_postgresql_gives() {
             "1",
         ),
         ("make_date(-1, 2, 28) - make_date(1, 2, 28)", "-366"),
-        ("make_time(1, 2, 3) = TIME '01:02:03'", "true"),
+        ("make_time(1, 2, 3)", "01:02:03"),
         (r"length('\xc3a9'::bytea)", "2"),
         (r"'\x61'::bytea || 'b'", r"\x6162"),
         (r"'\x61'::bytea || 'b'::text", r"\x61b"),
