@@ -39,6 +39,7 @@ use crate::decimals::DecimalLiterals;
 use crate::{Sources, time};
 
 pub use names::{number_name, visible_name};
+pub(crate) use operands::is_span;
 
 /// The rules by which a query is planned. A stored query keeps them, since its state, keys and schema depend on them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -8,10 +8,9 @@ use datafusion::logical_expr::{
     Expr, ExprSchemable, LogicalPlan, Operator, Projection, ScalarUDF, cast,
 };
 use klamm_sql_data::Type;
-use klamm_sql_functions::{
-    INTERVAL, as_bytes, as_interval, as_numeric, comparable, in_days, interval_in_units,
-};
+use klamm_sql_functions::{INTERVAL, as_interval, as_numeric, comparable, in_days};
 
+use super::casts;
 use super::kind::Kind;
 use crate::decimals::decimal;
 
@@ -147,12 +146,11 @@ fn unify(operands: &mut [Operand], group: &[usize]) -> Result<()> {
             (DataType::Date32 | DataType::Timestamp(..), _) | (_, Some(_)) if has_timestamp => {
                 operand.cast_to(Type::Timestamp.to_arrow())
             }
-            (DataType::Duration(_), _) if has_interval => operand.pass_to(as_interval()),
-            (_, Some(_)) if has_interval => {
-                operand.pass_to(interval_in_units());
+            (DataType::Duration(_), _) | (_, Some(_)) if has_interval => {
+                casts::correct(operand, &INTERVAL);
                 operand.cast_to(INTERVAL)
             }
-            (_, Some(_)) if has_bytes => operand.pass_to(as_bytes()),
+            (_, Some(_)) if has_bytes => casts::correct(operand, &DataType::Binary),
             (_, Some(_)) if has_boolean => operand.cast_to(DataType::Boolean),
             _ => {}
         }

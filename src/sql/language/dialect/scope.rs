@@ -109,38 +109,51 @@ impl Scope<'_> {
     /// Splits a `BETWEEN` or `IN` that compares an integer with both a double and an integer. DataFusion would round all three to
     /// doubles. In PostgreSQL, only the constants of a list have a common type.
     fn compare_separately(&self, test: &Expr, kinds: &[Kind]) -> Result<Option<Expr>> {
-        let (operators, connective, is_negated) = match test {
-            Expr::Between(range) => (
-                [Operator::GtEq, Operator::LtEq],
-                Operator::And,
-                range.negated,
-            ),
-            Expr::InList(list) => ([Operator::Eq; 2], Operator::Or, list.negated),
-            _ => return Ok(None),
-        };
         let operands = children(test);
-        let (subject, values) = (operands[0], &operands[1..]);
-        let is_separate = |value: &Expr| connective == Operator::And || value.any_column_refs();
+        let (Expr::Between(_) | Expr::InList(_), [subject, values @ ..]) = (test, &operands[..])
+        else {
+            return Ok(None);
+        };
         let is_integer = |operand: &Expr| self.type_of(operand).is_integer();
-        let has_double = (values.iter()).any(|value| self.type_of(value).is_floating());
-        let has_integer = values
-            .iter()
-            .any(|value| is_integer(value) && is_separate(value));
-        if !(is_integer(subject) && has_double && has_integer) {
+        let is_double = |operand: &Expr| self.type_of(operand).is_floating();
+        let has_double_constant =
+            (values.iter()).any(|value| is_double(value) && !value.any_column_refs());
+        let is_exact = |value: &Expr| {
+            (is_integer(value) || self.type_of(value).is_decimal())
+                && (value.any_column_refs()
+                    || !has_double_constant
+                    || matches!(test, Expr::Between(_)))
+        };
+        let has = |test: &dyn Fn(&Expr) -> bool| values.iter().any(|value| test(value));
+        if !(is_integer(subject) && has(&is_double) && has(&is_exact)) {
             return Ok(None);
         }
-        let mut comparisons = Vec::new();
-        for (index, value) in values.iter().enumerate() {
-            let comparison =
-                binary_expr(subject.clone(), operators[index.min(1)], (*value).clone());
-            comparisons.push(
-                self.correct_node(comparison, vec![kinds[0], kinds[index + 1]])?
-                    .0,
-            );
-        }
-        let joined =
-            (comparisons.into_iter()).reduce(|all, next| binary_expr(all, connective, next));
-        Ok(joined.map(|joined| if is_negated { !joined } else { joined }))
+        let compare = |operator, index: usize| {
+            let comparison = binary_expr((*subject).clone(), operator, operands[index].clone());
+            self.correct_node(comparison, vec![kinds[0], kinds[index]])
+        };
+        let among = |indexes: Vec<usize>| {
+            let list = Vec::from_iter(indexes.iter().map(|index| operands[*index].clone()));
+            let kinds = [0]
+                .iter()
+                .chain(&indexes)
+                .map(|index| kinds[*index])
+                .collect();
+            self.correct_node((*subject).clone().in_list(list, false), kinds)
+        };
+        let (holds, is_negated) = match test {
+            Expr::Between(range) => {
+                let (low, high) = (compare(Operator::GtEq, 1)?.0, compare(Operator::LtEq, 2)?.0);
+                (low.and(high), range.negated)
+            }
+            _ => {
+                let (exact, rounded) =
+                    (1..operands.len()).partition(|index| is_exact(operands[*index]));
+                let is_negated = matches!(test, Expr::InList(list) if list.negated);
+                (among(exact)?.0.or(among(rounded)?.0), is_negated)
+            }
+        };
+        Ok(Some(if is_negated { !holds } else { holds }))
     }
 
     /// The kind of a column or a subquery. A subquery is corrected, and a column of an outer query gets its corrected type.

@@ -13,6 +13,7 @@ use datafusion::optimizer::AnalyzerRule;
 use klamm_sql_data::Type;
 use klamm_sql_functions::in_days;
 
+use crate::dialect::is_span;
 use crate::exact::rewrite_node;
 
 /// A year has 365.25 days, and its twelve months only 360.
@@ -30,10 +31,9 @@ impl ExprPlanner for Intervals {
     ) -> Result<PlannerResult<RawBinaryExpr>> {
         let may_have_hours = |it: &Expr| match it.as_literal() {
             Some(ScalarValue::IntervalMonthDayNano(Some(it))) => it.nanoseconds != 0,
-            _ => matches!(
-                it.get_type(input),
-                Ok(DataType::Interval(_) | DataType::Duration(_))
-            ),
+            _ => it
+                .get_type(input)
+                .is_ok_and(|data_type| is_span(&data_type)),
         };
         let is_date = |it: &Expr| matches!(it.get_type(input), Ok(DataType::Date32));
         if may_have_hours(&sum.right) && is_date(&sum.left) {

@@ -290,3 +290,11 @@ async fn what_worked_before_the_corrections_still_works() {
         .await;
     assert_eq!(by_alias.unwrap(), [r#"{"one":1,"n":-1375}"#]);
 }
+
+#[tokio::test]
+async fn a_long_list_with_integers_and_a_double_is_compared_exactly() {
+    let rig = Rig::of(&[r#"a {"n": 9007199254740993, "x": 0.5}"#]);
+    let list = String::from_iter((1..=2000).map(|step| format!("n - {step}, ")));
+    let query = format!("SELECT n IN ({list} x) AS v FROM t");
+    assert_eq!(rig.once(&query).await.unwrap(), [r#"{"v":false}"#]);
+}
