@@ -26,6 +26,9 @@ pub struct Config {
 }
 
 impl Config {
+    /// The default of [`Config::future_tolerance`].
+    pub const FUTURE_TOLERANCE: Duration = Duration::from_secs(60);
+
     /// Instances with the same name share the work. It names their consumer group, and begins their internal topics' names.
     pub fn new(application: impl Into<String>) -> Config {
         Config {
@@ -40,7 +43,7 @@ impl Config {
             live_delay_ms: None,
             waits_for_idle_partitions: false,
             upstreams: BTreeMap::new(),
-            future_tolerance_ms: 60_000,
+            future_tolerance_ms: millis(Config::FUTURE_TOLERANCE),
             session_timeout: Duration::from_secs(10),
             instance_id: None,
         }
@@ -99,13 +102,13 @@ impl Config {
     }
 
     /// Lets an idle partition hold windows open until it gets a record, so that a producer's pause makes no record late. The idle
-    /// timeout still applies to an input with an [upstream](Config::upstream), and to an operator whose inputs have moved on.
+    /// timeout still applies to an operator whose inputs have moved on.
     pub fn wait_for_idle_partitions(mut self) -> Config {
         self.waits_for_idle_partitions = true;
         self
     }
 
-    /// After this long, an idle partition without an upstream no longer holds event time back.
+    /// After this long, an idle partition no longer holds event time back.
     pub(crate) fn patience_ms(&self) -> i64 {
         if self.waits_for_idle_partitions {
             i64::MAX

@@ -22,6 +22,9 @@ impl Upstream {
 
     /// Confirms that the results of all input up to this time of the wall clock are below these offsets, one for each partition.
     /// Only confirmed time counts toward the [idle timeout](crate::Config::idle_timeout).
+    ///
+    /// With [`Config::wait_for_idle_partitions`](crate::Config::wait_for_idle_partitions), `time` is event time instead: no record
+    /// from these offsets on is older.
     pub fn confirm(&self, time: Timestamp, ends: Vec<Offset>) {
         *lock(&self.confirmed) = (time, ends);
     }

@@ -1,5 +1,8 @@
 //! Event time passes from one query to the next. The field `n` is a record's time.
 
+use klamm::model::Timestamp;
+use klamm_harness::eventually;
+use klamm_harness::sql::assert_mentions;
 use serde_json::json;
 
 use crate::server::{Server, numbers, record};
@@ -81,4 +84,68 @@ fn a_stream_is_not_idle_while_its_paused_query_holds_rows_back() {
     server.await_rows("SELECT sum(c) FROM clock", &["3"]);
     server.run("RESUME QUERY slim");
     server.await_rows("SELECT c FROM chained", &["3"]);
+}
+
+#[test]
+#[ignore = "needs `cargo build -p klamm-sql`"]
+fn a_slow_producer_is_waited_for_while_a_filter_drops_its_records() {
+    let server = Server::start();
+    server.create("t", 2);
+    let send = |partition, time: i64, is_kept: bool| {
+        let line = json!({"n": time, "kept": is_kept}).to_string();
+        server.write([record("t", &line).partition(partition)]);
+    };
+    let start = Timestamp::now().0 / 1000 * 1000;
+    send(0, start, true);
+    let counts = "SELECT tumble(n, '1s') AS start, count(*) AS c FROM slim GROUP BY start";
+    server.run("CREATE STREAM slim WITH (partitions = 1) AS SELECT n FROM t WHERE kept");
+    let _worker = server.worker("state");
+    server.await_rows("SELECT count(*) FROM slim", &["1"]);
+    server.run(&format!(
+        "CREATE STREAM patient WITH (grace = '0s') AS {counts};
+         CREATE STREAM hasty WITH (grace = '0s', idle_timeout = '15s') AS {counts}"
+    ));
+    eventually("the wall clock has closed a window", || {
+        send(0, Timestamp::now().0.max(start + 1000), true);
+        send(1, start, false);
+        server.csv(&["SELECT count(*) > 0 FROM hasty"]).rows() == ["true"]
+    });
+
+    send(1, start + 1, true);
+    send(1, start + 1000, false);
+    server.await_rows("SELECT c FROM patient", &["2"]);
+    server.await_status(json!({"name": "patient", "late": 0}));
+}
+
+#[test]
+#[ignore = "needs `cargo build -p klamm-sql`"]
+fn windows_over_windows_close_although_partitions_of_the_result_are_empty() {
+    let server = Server::start();
+    server.create("t", 2);
+    for partition in [0, 1] {
+        let lines = numbers((0..=26).map(|hour| hour * HOUR));
+        server.write((lines.iter()).map(|line| record("t", line).partition(partition)));
+    }
+    server.run(
+        "CREATE STREAM hours WITH (grace = '0s', partitions = 3, key = shop) AS
+         SELECT 'a' AS shop, tumble(n, '1 hour') AS hour, count(*) AS c FROM t GROUP BY hour;
+         CREATE STREAM days WITH (grace = '0s') AS
+         SELECT tumble(hour, '1 day') AS day, sum(c) AS c FROM hours GROUP BY day",
+    );
+    let _worker = server.worker("state");
+    server.await_rows("SELECT c FROM days", &["48"]);
+}
+
+#[test]
+#[ignore = "needs `cargo build -p klamm-sql`"]
+fn a_time_without_an_origin_needs_an_idle_timeout() {
+    let server = Server::start();
+    server.fill("t", &numbers([0]));
+    server.run(
+        "CREATE STREAM slim AS SELECT greatest(a.n, b.n) AS n FROM t a JOIN t b ON a.n = b.n + 1",
+    );
+    let create = |options| format!("CREATE STREAM counts WITH ({options}) AS {COUNTS}");
+    let refused = server.klamm(&["sql", &create("grace = '0s'")], "");
+    assert_mentions(&refused.stderr(), &["the query slim", "Set idle_timeout"]);
+    server.run(&create("grace = '0s', idle_timeout = '1s'"));
 }

@@ -115,6 +115,9 @@ impl Catalog {
             options.late_records.is_none() || options.grace.is_some(),
             NEVER_LATE
         );
+        if options.idle_timeout.is_none() {
+            self.trace(plan.clocks.clone()).await?;
+        }
         self.check_side_topics(options, name, sources).await?;
         for source in sources.values() {
             self.cluster.require(Operation::Read, &source.topic).await?;

@@ -11,7 +11,7 @@ use futures_util::future::{join_all, select_all};
 use klamm_client::{ClientError, Producer, ProducerConfig, ProducerRecord, TransactionError};
 use klamm_inspect::queries::State;
 use klamm_model::{Timestamp, lock};
-use klamm_sql_planner::Definition;
+use klamm_sql_planner::{Clock, Definition};
 use klamm_sql_read::Drift;
 use klamm_sql_topology::{Destination, FailedRows, SchemaIds};
 use klamm_streams::{Config, Counters, Error, Instance};
@@ -21,6 +21,7 @@ use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
 use super::chain::Chain;
+use super::origins::Origins;
 use super::status::{ERROR_INTERVAL_MS, Report};
 use super::{Catalog, WorkerArgs};
 
@@ -101,7 +102,7 @@ impl Runner {
         };
         let mut plan = self.query.plan().await?;
         let topology = plan.topology(&self.catalog.cluster.schemas, &destination);
-        let (config, _chains) = self.follow_chains(self.config());
+        let (config, _chains) = self.follow_chains(self.config(), &plan.clocks);
         for _ in 0..self.args.threads.get() {
             self.instances.push(
                 topology
@@ -170,7 +171,7 @@ impl Runner {
     }
 
     /// Makes event time wait for the queries that write the inputs, for as long as the returned tasks run.
-    fn follow_chains(&self, mut config: Config) -> (Config, JoinSet<Infallible>) {
+    fn follow_chains(&self, mut config: Config, clocks: &[Clock]) -> (Config, JoinSet<Infallible>) {
         let mut tasks = JoinSet::new();
         let sources = self
             .query
@@ -178,10 +179,11 @@ impl Runner {
             .values()
             .filter(|it| it.written_by.is_some() && self.query.options.grace.is_some());
         for source in sources {
+            let clocks = (clocks.iter()).filter(|clock| clock.source.topic_id == source.topic_id);
             let chain = Chain::new(
                 Catalog::new(&self.catalog.cluster, &self.catalog.prefix),
                 source.clone(),
-                &self.query,
+                (self.query.waits_for_records()).then(|| Origins::new(clocks.cloned().collect())),
             );
             config = config.upstream(&source.topic, chain.upstream.clone());
             tasks.spawn(chain.follow());

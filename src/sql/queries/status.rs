@@ -76,10 +76,16 @@ impl Catalog {
 
     /// The partitions without recent records, if those hold the query's windows open. A topic stands for all its partitions.
     async fn awaited_partitions(&self, query: &Definition) -> Option<String> {
-        let sources = query.sources.values().filter(|_| query.waits_for_records());
+        if !query.waits_for_records() {
+            return None;
+        }
+        let origins = match self.trace(query.plan().await.ok()?.clocks).await {
+            Ok(origins) => origins,
+            Err(reason) => return Some(reason.to_string()),
+        };
         let (admin, mut names) = (self.cluster.client.admin(), Vec::new());
         let recently = Timestamp(Timestamp::now().0 - DEFAULT_IDLE_TIMEOUT.as_millis() as i64);
-        for topic in BTreeSet::from_iter(sources.flat_map(|source| self.first_inputs(source))) {
+        for topic in BTreeSet::from_iter(origins.into_iter().map(|clock| clock.source.topic)) {
             let firsts = admin.list_offsets(&topic, recently).await.ok()?;
             let idle = BTreeSet::from_iter(
                 firsts

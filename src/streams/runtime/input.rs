@@ -153,7 +153,12 @@ impl InputQueue {
                 self.confirmed = Some(time.0);
             }
             task.follow_upstream(self.source, upstream.is_ordered(), self.confirmed);
-        } else if let Some(quiet_ms) = self.take_quiet_ms(task) {
+            // Otherwise only confirmed time counts as quiet.
+            if !task.layout.config.waits_for_idle_partitions {
+                return;
+            }
+        }
+        if let Some(quiet_ms) = self.take_quiet_ms(task) {
             let age_ms = self.quiet_until.map_or(0, |at| millis(at.elapsed()));
             task.stayed_quiet(self.source, quiet_ms, now - age_ms);
         }

@@ -234,7 +234,11 @@ impl Task {
 
     /// `confirmed` is the time of the last confirmation whose offset the task has reached.
     pub fn follow_upstream(&mut self, source: SourceId, is_ordered: bool, confirmed: Option<i64>) {
-        self.state.inputs[source].follow_upstream(is_ordered, confirmed, &self.layout.config);
+        let (input, config) = (&mut self.state.inputs[source], &self.layout.config);
+        match config.waits_for_idle_partitions {
+            true => input.follow_promise(is_ordered, confirmed),
+            false => input.follow_upstream(is_ordered, confirmed, config),
+        }
     }
 
     /// The broker has confirmed that the source got no records in the last `elapsed_ms`.

@@ -44,6 +44,16 @@ impl Progress {
         quiet_ms: i64::MAX,
     };
 
+    /// Of a partition that has just got a record.
+    fn at(latest: i64) -> Progress {
+        Progress {
+            watermark: latest,
+            strict_watermark: latest,
+            latest,
+            quiet_ms: 0,
+        }
+    }
+
     pub fn of_all(parts: impl Iterator<Item = Progress>) -> Progress {
         parts.fold(Progress::OF_NOTHING, |all, part| Progress {
             watermark: all.watermark.min(part.watermark),
@@ -79,39 +89,18 @@ pub struct InputTime {
     /// When the last record with a time came.
     last_record_at: Option<i64>,
     /// The limit for the watermark, if the partition is in no useful order.
-    unordered_limit: Option<i64>,
-    backlog: Backlog,
+    unordered_limit: Option<Limit>,
+    /// The latest event time that an upstream application has confirmed.
+    promised: i64,
 }
 
-/// The oldest records that an unordered partition has got lately. They may come from a producer that is catching up while the others
-/// are current, so the wall clock says nothing about its next records.
-struct Backlog {
-    /// The earliest timestamps in the current period and the one before.
-    oldest: [i64; 2],
-    /// The confirmed time at which the current period began.
-    began_at: i64,
-    /// The highest limit so far. Older records are stragglers, which must not stop time.
-    granted: i64,
-}
-
-impl Backlog {
-    const PERIOD_MS: i64 = 5000;
-
-    fn note(&mut self, timestamp: i64) {
-        if timestamp >= self.granted {
-            self.oldest[0] = self.oldest[0].min(timestamp);
-        }
-    }
-
-    /// Lowers the limit for the watermark that the confirmed time `now` would allow.
-    fn restrict(&mut self, limit: i64, now: i64) -> i64 {
-        if now - self.began_at >= Backlog::PERIOD_MS {
-            (self.oldest, self.began_at) = ([i64::MAX, self.oldest[0]], now);
-        }
-        let limit = self.oldest.into_iter().fold(limit, i64::min);
-        self.granted = self.granted.max(limit);
-        limit
-    }
+/// What bounds the watermark of a partition whose own timestamps say nothing about its next records.
+#[derive(Clone, Copy)]
+enum Limit {
+    /// A guess from the wall clock.
+    Guessed(i64),
+    /// [`InputTime::promised`].
+    Promised,
 }
 
 impl InputTime {
@@ -121,27 +110,38 @@ impl InputTime {
             timeless_at: None,
             last_record_at: None,
             unordered_limit: None,
-            backlog: Backlog {
-                oldest: [i64::MAX; 2],
-                began_at: NO_TIME,
-                granted: NO_TIME,
-            },
+            promised: NO_TIME,
         }
     }
 
     pub fn progress(&self) -> Progress {
         let progress = Progress::of_all(self.writers.iter().copied());
-        self.unordered_limit.map_or(progress, |limit| Progress {
-            watermark: progress.watermark.min(limit),
-            strict_watermark: NO_TIME,
+        let (watermark, strict_watermark) = match self.unordered_limit {
+            None => return progress,
+            Some(Limit::Guessed(limit)) => (progress.watermark.min(limit), NO_TIME),
+            Some(Limit::Promised) => (self.promised, self.promised),
+        };
+        Progress {
+            watermark,
+            strict_watermark,
             ..progress
-        })
+        }
     }
 
-    /// For a partition with an [`Upstream`](crate::Upstream), in place of [`Self::stayed_quiet`]. The task has the results of
-    /// all that the other application got up to the time `confirmed`.
+    /// For a partition with an [`Upstream`](crate::Upstream) that confirms event time: no further record is older than `confirmed`.
+    pub fn follow_promise(&mut self, is_ordered: bool, confirmed: Option<i64>) {
+        self.unordered_limit = (!is_ordered).then_some(Limit::Promised);
+        if let Some(time) = confirmed.filter(|time| *time > self.promised) {
+            self.promised = time;
+            // Like a record, it ends the quiet, so that a resting task announces its progress.
+            self.writers[0] = Progress::at(self.writers[0].latest.max(time));
+        }
+    }
+
+    /// For a partition with an [`Upstream`](crate::Upstream) that confirms the wall clock's time, in place of
+    /// [`Self::stayed_quiet`]. The task has the results of all that the other application got up to the time `confirmed`.
     pub fn follow_upstream(&mut self, is_ordered: bool, confirmed: Option<i64>, config: &Config) {
-        self.unordered_limit = (!is_ordered).then_some(NO_TIME);
+        self.unordered_limit = (!is_ordered).then_some(Limit::Guessed(NO_TIME));
         let Some(now) = confirmed else { return };
         let timeout = config.idle_timeout_ms;
         self.writers[0].quiet_ms = 0;
@@ -149,10 +149,7 @@ impl InputTime {
         self.stayed_quiet(quiet_ms, now, timeout);
         let is_current = self.writers[0].latest >= now - config.live_delay_ms.unwrap_or(timeout);
         if !is_ordered && (is_current || quiet_ms >= timeout) {
-            self.unordered_limit = Some(match config.waits_for_idle_partitions {
-                true => self.backlog.restrict(now - timeout, now),
-                false => now - timeout,
-            });
+            self.unordered_limit = Some(Limit::Guessed(now - timeout));
         }
     }
 
@@ -175,19 +172,11 @@ impl InputTime {
     /// Returns for how long the partition had been quiet before this record.
     pub fn record(&mut self, timestamp: i64, now: i64) -> i64 {
         (self.timeless_at, self.last_record_at) = (None, Some(now));
-        self.unordered_limit = self.unordered_limit.and(Some(NO_TIME));
-        self.backlog.note(timestamp);
+        if let Some(Limit::Guessed(limit)) = &mut self.unordered_limit {
+            *limit = NO_TIME;
+        }
         let latest = self.writers[0].latest.max(timestamp);
-        std::mem::replace(
-            &mut self.writers[0],
-            Progress {
-                watermark: latest,
-                strict_watermark: latest,
-                latest,
-                quiet_ms: 0,
-            },
-        )
-        .quiet_ms
+        std::mem::replace(&mut self.writers[0], Progress::at(latest)).quiet_ms
     }
 
     /// A partition with only malformed records, or only those of a fast clock, counts as quiet. It would stop time otherwise.
@@ -223,63 +212,5 @@ impl Default for Bounds {
             floor: NO_TIME,
             last_record_at: NO_TIME,
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const START: i64 = 1_000_000;
-
-    /// Two producers each write a record per second to a partition with mixed results. The first stamps the current time. The second
-    /// stamps `second_time(now)`, and is silent during the `outage`. Returns the watermark that each of its records met, and the
-    /// record's time.
-    fn watermarks(
-        outage: std::ops::Range<i64>,
-        second_time: impl Fn(i64) -> i64,
-    ) -> Vec<(i64, i64)> {
-        let config = Config::new("test").wait_for_idle_partitions();
-        let (mut input, mut highest, mut seen) = (InputTime::new(1), NO_TIME, Vec::new());
-        for now in (START..START + 300_000).step_by(1000) {
-            input.record(now, now);
-            if !outage.contains(&now) {
-                seen.push((highest, second_time(now)));
-                input.record(second_time(now), now);
-                input.follow_upstream(false, Some(now), &config);
-            }
-            highest = highest.max(input.progress().watermark);
-        }
-        seen
-    }
-
-    #[test]
-    fn a_producer_that_catches_up_slowly_is_waited_for() {
-        let (stop, resume) = (START + 30_000, START + 90_000);
-        let time_at = |now: i64| {
-            if now < stop {
-                now
-            } else {
-                now.min(stop + 2 * (now - resume))
-            }
-        };
-        let seen = watermarks(stop..resume, time_at);
-        assert!(
-            seen.iter().all(|(watermark, time)| watermark <= time),
-            "{seen:?}"
-        );
-        assert!(
-            seen.last()
-                .is_some_and(|(watermark, time)| time - watermark <= 11_000)
-        );
-    }
-
-    #[test]
-    fn stragglers_dont_stop_time() {
-        let seen = watermarks(0..0, |now| if now < START + 30_000 { now } else { 0 });
-        assert!(
-            seen.last()
-                .is_some_and(|(watermark, _)| *watermark > START + 280_000)
-        );
     }
 }

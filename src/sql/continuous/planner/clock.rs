@@ -53,6 +53,6 @@ pub fn in_records(expr: &Expr, node: &LogicalPlan, sources: &Sources) -> Option<
     }
 }
 
-fn column_of(node: &LogicalPlan, index: usize) -> Expr {
+pub fn column_of(node: &LogicalPlan, index: usize) -> Expr {
     node.schema().qualified_field(index).into()
 }

@@ -103,9 +103,8 @@ impl Definition {
     /// Adds its options to a worker's.
     pub fn configure(&self, mut config: Config) -> Config {
         let options = &self.options;
-        let idle_timeout =
-            options.idle_timeout.unwrap_or(DEFAULT_IDLE_TIMEOUT) + self.input_delay();
-        if let (Some(grace), None, Dialect::Second | Dialect::Current) =
+        let idle_timeout = self.idle_timeout();
+        if let (Some(grace), None, Dialect::Second) =
             (options.grace, options.idle_timeout, self.dialect)
         {
             config = config.idle_only_when_live(idle_timeout + grace);
@@ -121,6 +120,20 @@ impl Definition {
         self.options.grace.is_some()
             && self.options.idle_timeout.is_none()
             && self.dialect == Dialect::Current
+    }
+
+    /// Whether its event time waits for the queries that write its inputs.
+    pub fn follows_chain(&self) -> bool {
+        self.options.grace.is_some()
+            && (self.sources.values()).any(|source| source.written_by.is_some())
+    }
+
+    /// After this long without rows, an operator's time moves on with its inputs or the wall clock.
+    pub fn idle_timeout(&self) -> Duration {
+        match self.waits_for_records() {
+            true => DEFAULT_IDLE_TIMEOUT,
+            false => self.options.idle_timeout.unwrap_or(DEFAULT_IDLE_TIMEOUT) + self.input_delay(),
+        }
     }
 
     /// For how long other queries hold back the rows of its inputs.

@@ -14,6 +14,7 @@ mod rewrites;
 mod subqueries;
 #[cfg(test)]
 mod tests;
+mod trace;
 mod trends;
 
 use std::sync::Arc;
@@ -43,6 +44,7 @@ use klamm_streams::Topology;
 
 pub use definition::{DEFAULT_IDLE_TIMEOUT, Definition};
 pub use layout::Layout;
+pub use trace::Clock;
 
 /// With the limits of the tests, a few rows make an operator pause.
 const LIMITS: Limits = match cfg!(test) {
@@ -65,6 +67,10 @@ pub struct Plan<R = Results> {
     pub layout: Layout,
     /// By how much event time can have passed a result's own time, if it has a grace.
     pub delay: Option<Duration>,
+    /// The event times of its inputs, if it has a grace.
+    pub clocks: Vec<Clock>,
+    /// The value of each field of the result, in terms of the columns of `logical`.
+    values: Vec<Expr>,
     flow: Flow,
     dialect: Dialect,
     is_in_one_task: bool,
@@ -127,6 +133,7 @@ struct Planner<'a> {
     grace: Option<Duration>,
     /// `None` until an operator uses the grace.
     delay: Option<Duration>,
+    clocks: Vec<Clock>,
     layout: Layout,
 }
 
@@ -158,6 +165,7 @@ impl<'a> Planner<'a> {
             dialect: select.dialect,
             grace: options.grace,
             delay: None,
+            clocks: Vec::new(),
             layout: Layout::default(),
         };
         Ok((planner, written))
@@ -193,6 +201,8 @@ impl<'a> Planner<'a> {
             key_topics: Vec::new(),
             layout: Layout::default(),
             delay: self.delay,
+            clocks: Vec::new(),
+            values: Vec::new(),
             dialect: self.dialect,
             is_in_one_task: false,
             flow,
@@ -307,14 +317,12 @@ impl<'a> Planner<'a> {
             None => clock.cloned(),
         };
         let schema = &scan.projected_schema;
-        let scan = Scan {
-            source: source.clone(),
-            columns: scan.projection.clone(),
-            bounds: Bounds::of(&scan.filters),
-            clock: clock
-                .map(|it| self.expression(&it, &scan.projected_schema))
-                .transpose()?,
-        };
+        (self.clocks).extend(
+            clock
+                .iter()
+                .map(|time| Clock::new(source, scan, time.clone())),
+        );
+        let scan = plan_scan(&self.session, source, scan, clock.as_ref())?;
         let records = Flow::new(Origin::Scan(scan.into()), schema, None);
         if !source.is_latest {
             return Ok(records);
@@ -392,25 +400,7 @@ impl<'a> Planner<'a> {
     }
 
     fn expression(&self, expr: &Expr, input: &DFSchema) -> Result<Expression> {
-        expr.apply(|it| match it {
-            Expr::ScalarSubquery(_)
-            | Expr::InSubquery(_)
-            | Expr::Exists(_)
-            | Expr::SetComparison(_) => plan_err!("this subquery isn't supported. Use a join"),
-            _ if session_of(it).is_some() => plan_err!("{MISPLACED_SESSION}"),
-            _ => Ok(TreeNodeRecursion::Continue),
-        })?;
-        let (kind, expr) = (expr.get_type(input)?, expr.clone().unalias_nested().data);
-        // Fails for a type that rows can't hold, and for a window without a valid size.
-        array_of(&kind, &[])?;
-        expr.exists(|part| window_of(part).map(|_| false))?;
-        let tables = input.iter().map(|(table, _)| table.cloned()).collect();
-        let input = DFSchema::from_field_specific_qualified_schema(tables, &nullable(input))?;
-        let column = expr
-            .try_as_col()
-            .and_then(|column| input.maybe_index_of_column(column));
-        let function = self.session.create_physical_expr(expr, &input)?;
-        Ok(Expression::new(function, kind, column))
+        plan_expression(&self.session, expr, input)
     }
 
     fn projection(&self, columns: &[Expr], input: &DFSchema) -> Result<Step> {
@@ -420,6 +410,44 @@ impl<'a> Planner<'a> {
             .collect::<Result<_>>()
             .map(Step::Project)
     }
+}
+
+fn plan_scan(
+    session: &SessionState,
+    source: &Source,
+    table: &TableScan,
+    clock: Option<&Expr>,
+) -> Result<Scan> {
+    Ok(Scan {
+        source: source.clone(),
+        columns: table.projection.clone(),
+        bounds: Bounds::of(&table.filters),
+        clock: clock
+            .map(|time| plan_expression(session, time, &table.projected_schema))
+            .transpose()?,
+    })
+}
+
+fn plan_expression(session: &SessionState, expr: &Expr, input: &DFSchema) -> Result<Expression> {
+    expr.apply(|it| match it {
+        Expr::ScalarSubquery(_)
+        | Expr::InSubquery(_)
+        | Expr::Exists(_)
+        | Expr::SetComparison(_) => plan_err!("this subquery isn't supported. Use a join"),
+        _ if session_of(it).is_some() => plan_err!("{MISPLACED_SESSION}"),
+        _ => Ok(TreeNodeRecursion::Continue),
+    })?;
+    let (kind, expr) = (expr.get_type(input)?, expr.clone().unalias_nested().data);
+    // Fails for a type that rows can't hold, and for a window without a valid size.
+    array_of(&kind, &[])?;
+    expr.exists(|part| window_of(part).map(|_| false))?;
+    let tables = input.iter().map(|(table, _)| table.cloned()).collect();
+    let input = DFSchema::from_field_specific_qualified_schema(tables, &nullable(input))?;
+    let column = expr
+        .try_as_col()
+        .and_then(|column| input.maybe_index_of_column(column));
+    let function = session.create_physical_expr(expr, &input)?;
+    Ok(Expression::new(function, kind, column))
 }
 
 fn not_continuous(error: anyhow::Error) -> anyhow::Error {

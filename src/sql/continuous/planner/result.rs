@@ -54,6 +54,8 @@ impl Planner<'_> {
             key_topics,
             layout: self.layout,
             delay: self.delay,
+            clocks: self.clocks,
+            values: selected.values,
             dialect: self.dialect,
             is_in_one_task: options.consistent == Some(true) && flow.has_state(),
             flow,

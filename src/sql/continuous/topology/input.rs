@@ -282,6 +282,38 @@ impl Input {
     }
 }
 
+impl Scan {
+    /// The event times of the records that have one.
+    pub fn times<'a>(
+        &self,
+        records: impl Iterator<Item = RecordView<'a>>,
+        partition: i32,
+        schemas: &Schemas,
+    ) -> anyhow::Result<Vec<Timestamp>> {
+        let Some(clock) = &self.clock else {
+            return Ok(Vec::new());
+        };
+        let columns = self.columns.as_deref();
+        let decoder = Decoder::new(&self.source, columns, schemas.clone());
+        let (mut cells, mut rows) = (Vec::new(), 0);
+        for record in records.filter(|record| self.bounds.admit(record, partition)) {
+            match decoder.append(&record, partition, &mut cells) {
+                Ok(()) => rows += 1,
+                Err(FormatError::Malformed(_)) => {}
+                Err(error) => return Err(error.into()),
+            }
+        }
+        let batch = batch_of(&self.source.project(columns).schema(), &cells, rows)?;
+        let (column, mut times) = (clock.evaluate(&batch, &mut Failures::new())?, Vec::new());
+        let column = ColumnReader::new(&column);
+        for row in 0..rows {
+            let micros = column.get(row)?.as_integer();
+            times.extend(micros.map(|micros| Timestamp(micros.div_euclid(1000))));
+        }
+        Ok(times)
+    }
+}
+
 /// Consecutive records without any effect are skipped together.
 fn one_by_one(
     scanned: Vec<Scanned>,

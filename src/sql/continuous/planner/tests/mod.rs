@@ -8,6 +8,7 @@ mod results;
 mod rig;
 mod stored;
 mod time;
+mod trace;
 
 #[track_caller]
 fn assert_fails<T>(outcome: anyhow::Result<T>, reason: &str) {

@@ -219,11 +219,11 @@ impl Rig {
 }
 
 /// No test needs the registry.
-fn schemas() -> Schemas {
+pub fn schemas() -> Schemas {
     Schemas::new(RegistryClient::new("127.0.0.1:0"))
 }
 
-fn record(key: &str, value: Option<&[u8]>, timestamp: i64) -> BatchRecords {
+pub fn record(key: &str, value: Option<&[u8]>, timestamp: i64) -> BatchRecords {
     let mut builder = BatchBuilder::with_capacity(0);
     builder.append(Timestamp(timestamp), Some(key.as_bytes()), value, &[]);
     Batch::parse(builder.build(Codec::None, ProducerStamp::NONE).unwrap())
