@@ -1,6 +1,9 @@
 """Asks a server, and compares answers. Each tolerance here is a row in the table of differences in docs/guides/sql.md."""
 
+import csv
+import os
 import re
+import subprocess
 from dataclasses import dataclass, field
 from decimal import Decimal
 from enum import IntEnum
@@ -59,6 +62,15 @@ class Server:
     def run(self, statement):
         answer = self.ask(statement)
         assert answer.error is None, f"{statement}: {answer.error}"
+
+
+def ask_command_line(query):
+    """For a result of numbers. CSV has no types."""
+    ended = subprocess.run([os.environ["KLAMM"], "sql", "--output", "csv", query], capture_output=True, text=True, check=False)
+    if ended.returncode:
+        return Answer(error=ended.stderr)
+    _, *rows = csv.reader(ended.stdout.splitlines())
+    return Answer(rows=[tuple(cell or None for cell in row) for row in rows])
 
 
 class Likeness(IntEnum):

@@ -1,7 +1,7 @@
 """Compares Klamm's answers to random expressions and queries with those of PostgreSQL. Klamm must agree or refuse.
 
 An expression is built only from smaller ones on which both servers have agreed, and runs only on the rows where they did. So each
-difference that is reported is as small as it can be. KLAMM is the binary, for creating the topic.
+difference that is reported is as small as it can be. KLAMM is the binary, which creates the topics and answers some of the queries.
 """
 
 import argparse
@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from random import Random
 
+import events
 import forms
 import values
 from answers import (
@@ -23,6 +24,7 @@ from answers import (
     NUMBERS,
     Likeness,
     Server,
+    ask_command_line,
     digits,
     likeness,
     unmatched_row,
@@ -89,6 +91,8 @@ class Checker:
                 self.check_expression(f"a literal of {kind}", literal, [], self.literals)
 
     def step(self):
+        if self.random.random() < 0.02:
+            return self.check_events(forms.choose(self.random.choice(events.QUERIES), self.random))
         if self.random.random() < 0.2:
             return self.check_query(self.random.choice(forms.QUERIES))
         form = forms.choose(self.random.choice(self.random.choice(self.forms)), self.random)
@@ -156,6 +160,8 @@ class Checker:
         if found.error and len(expected) > 1:
             query = select([self.random.choice(sorted(expected))])
             found = self.klamm.ask(query)
+        if kind in NUMBERS and self.klamm.zone == "UTC" and (found.error or self.random.random() < 0.05):
+            self.check_command_line(form, select(expected), expected, kind)
         if found.error:
             return self.refuse(form, query, found.error)
         alike = {int(row): likeness(expected[int(row)], value, kind, found.types[1]) for row, value in found.rows}
@@ -176,6 +182,23 @@ class Checker:
         )
         if not operands or (len(sql) < LENGTH_MAX and len(term.equal) > 8 and any(expected.values())):
             pool[kind].append(term)
+
+    def check_command_line(self, form, query, expected, kind):
+        """`klamm sql` has the port's rules, and doesn't get wrong what the port refuses."""
+        for row, value in ask_command_line(query).rows:
+            if not likeness(expected[int(row)], value, kind, "float8"):
+                return self.report(f"on the command line, {form}", query, f"{expected[int(row)]!r}, but Klamm has {value!r}")
+
+    def check_events(self, form):
+        expected = self.postgres.ask(form.replace("{ALWAYS}", "true"))
+        assert not expected.error, f"{form}: {expected.error}"
+        query = form.replace("{ALWAYS}", self.random.choice(events.ALWAYS))
+        found = self.klamm.ask(query)
+        if found.error:
+            return self.refuse(form, query, found.error)
+        if pair := unmatched_row(expected, found):
+            return self.report(form, query, f"the row {pair[0]}, but Klamm has {pair[1]}")
+        self.counts["equal"] += 1
 
     def ask_by_row(self, select, rows):
         """PostgreSQL's value for each row, and its error for the others."""
@@ -251,12 +274,15 @@ class Checker:
 
 def load(postgres, klamm, random):
     Path("t.avsc").write_text(values.avro_schema())
-    for command in ("topic create t --partitions 2", "schema register t-value t.avsc"):
+    for command in ("topic create t --partitions 2", "topic create events --partitions 2", "schema register t-value t.avsc"):
         subprocess.run([os.environ["KLAMM"], *command.split()], check=True, stdout=subprocess.DEVNULL)
     postgres.run(values.create_table())
     for insert in values.inserts(random):
         postgres.run(insert)
         klamm.run(insert)
+    rows = events.rows(random)
+    postgres.run(f"{events.CREATE_TABLE}; {events.insert(rows)}")
+    subprocess.run([os.environ["KLAMM"], "produce", "events"], input=events.as_lines(rows), text=True, check=True, capture_output=True)
 
 
 def show(examples):
