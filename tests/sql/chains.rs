@@ -1,5 +1,7 @@
 //! Event time passes from one query to the next. The field `n` is a record's time.
 
+use std::ops::RangeInclusive;
+
 use klamm::model::Timestamp;
 use klamm_harness::eventually;
 use klamm_harness::sql::assert_mentions;
@@ -119,21 +121,53 @@ fn a_slow_producer_is_waited_for_while_a_filter_drops_its_records() {
 
 #[test]
 #[ignore = "needs `cargo build -p klamm-sql`"]
-fn windows_over_windows_close_although_partitions_of_the_result_are_empty() {
+fn windows_over_windows_are_complete_after_a_restart() {
     let server = Server::start();
     server.create("t", 2);
-    for partition in [0, 1] {
-        let lines = numbers((0..=26).map(|hour| hour * HOUR));
+    let send = |partition, hours: RangeInclusive<i64>| {
+        let lines = numbers(hours.map(|hour| hour * HOUR));
         server.write((lines.iter()).map(|line| record("t", line).partition(partition)));
-    }
+    };
+    send(0, 0..=26);
+    send(1, 0..=12);
+    // With its single key, two partitions of `hours` stay empty.
     server.run(
         "CREATE STREAM hours WITH (grace = '0s', partitions = 3, key = shop) AS
          SELECT 'a' AS shop, tumble(n, '1 hour') AS hour, count(*) AS c FROM t GROUP BY hour;
          CREATE STREAM days WITH (grace = '0s') AS
          SELECT tumble(hour, '1 day') AS day, sum(c) AS c FROM hours GROUP BY day",
     );
+    let worker = server.worker("state");
+    server.await_rows("SELECT count(*) FROM hours", &["12"]);
+    server.run("PAUSE QUERY hours");
+    server.await_status(json!({"name": "days", "waits_for": "the query hours"}));
+    drop(worker);
+
     let _worker = server.worker("state");
+    server.run("RESUME QUERY hours");
+    // The first partition gets no more records, so only its old ones tell its time.
+    send(1, 13..=26);
     server.await_rows("SELECT c FROM days", &["48"]);
+    let altered = server.klamm(&["sql", "ALTER QUERY hours SET (idle_timeout = '1s')"], "");
+    assert_mentions(&altered.stderr(), &["days depends on it"]);
+}
+
+#[test]
+#[ignore = "needs `cargo build -p klamm-sql`"]
+fn a_partitions_time_is_found_behind_records_without_any() {
+    let server = Server::start();
+    server.create("t", 2);
+    send_hours(&server, 0);
+    server.run("CREATE STREAM slim WITH (partitions = 1) AS SELECT n FROM t WHERE n IS NOT NULL");
+    let create = format!("CREATE STREAM counts WITH (grace = '0s') AS {COUNTS}");
+    let created = server.klamm(&["sql", &create], "");
+    assert_mentions(&created.stderr(), &["t has empty partitions"]);
+    server.await_status(json!({"name": "counts", "waits_for": "a first time in t-1"}));
+
+    send_hours(&server, 1);
+    server.send("t", &["{}"; 200]);
+    let _worker = server.worker("state");
+    server.await_rows("SELECT c FROM counts", &["2", "2"]);
 }
 
 #[test]

@@ -20,6 +20,7 @@ mod matrix;
 mod memory;
 #[path = "../connect/servers/minio.rs"]
 mod minio;
+mod ordered_chains;
 mod output;
 mod postgres;
 #[path = "../connect/servers/postgresql.rs"]

@@ -1,4 +1,6 @@
-//! Passes progress from the queries that write a stream to one that reads it with a grace (ADR 0059).
+//! Passes progress from the queries that write a stream to a query that reads it with a grace (ADR 0059).
+//!
+//! A topic that no query writes is a chain without queries. Its reader learns how far event time had come before a restart.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
@@ -17,6 +19,8 @@ use super::Catalog;
 use super::origins::Origins;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+/// For a topic that no query writes, whose records advance event time by themselves.
+const PLAIN_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// For the tasks of a query that has caught up to announce their time, and to commit what that releases.
 const START_TIME: Duration = Duration::from_secs(10);
 
@@ -61,7 +65,11 @@ impl Chain {
                 );
             }
             last_error = error;
-            sleep(CHECK_INTERVAL).await;
+            sleep(match self.source.written_by {
+                Some(_) => CHECK_INTERVAL,
+                None => PLAIN_CHECK_INTERVAL,
+            })
+            .await;
         }
     }
 
@@ -94,7 +102,7 @@ impl Chain {
         let is_ordered = self
             .source
             .written_by
-            .is_some_and(|writer| writer.is_ordered)
+            .is_none_or(|writer| writer.is_ordered)
             && !self.catalog.mixes_partitions(&self.source).await?;
         self.upstream.set_ordered(is_ordered);
         Ok(is_ordered)
@@ -105,7 +113,8 @@ impl Chain {
     async fn await_results(&mut self, topic: &Source) -> Result<bool> {
         for writer in Vec::from_iter(self.catalog.writers_of(topic.topic_id).cloned()) {
             // The writer's own chain does the same, and may first have to finish an earlier round.
-            let has_own_chain = matches!(self.pace, Pace::Records(..)) && writer.follows_chain();
+            let has_own_chain =
+                matches!(self.pace, Pace::Records(..)) && writer.waits_for_records();
             for input in writer.sources.values() {
                 for _ in 0..=usize::from(has_own_chain) {
                     if !Box::pin(self.await_results(input)).await? {

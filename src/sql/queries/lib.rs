@@ -10,6 +10,7 @@ mod manage;
 mod origins;
 mod runner;
 mod status;
+mod waiting;
 mod widening;
 mod worker;
 

@@ -141,8 +141,8 @@ impl Catalog {
         }
     }
 
-    /// Sets the options that `changed` has, and keeps the others.
-    pub async fn alter(&mut self, name: &str, changed: &Options) -> Result<()> {
+    /// Sets the options that `changed` has, and keeps the others. Returns the messages for the user.
+    pub async fn alter(&mut self, name: &str, changed: &Options) -> Result<Vec<String>> {
         let query = self.get(name)?;
         self.check_side_topics(changed, query.topic(), &query.sources)
             .await?;
@@ -177,7 +177,25 @@ impl Catalog {
             }
             Ok(())
         };
-        self.update(name, change).await.map(drop)
+        let query = self.update(name, change).await?;
+        let mut messages = vec![format!("altered query {name}")];
+        if changed.idle_timeout.is_some() && query.options.grace.is_some() {
+            let depends = |reader: &&Definition| {
+                let mut chain = reader
+                    .sources
+                    .values()
+                    .flat_map(|source| self.chain_of(source));
+                reader.waits_for_records() && chain.any(|writer| writer.name == query.name)
+            };
+            let readers = self.definitions.entries.values().flatten().filter(depends);
+            messages.extend(readers.map(|reader| {
+                format!(
+                    "the query {} depends on it, and needs idle_timeout too",
+                    reader.name
+                )
+            }));
+        }
+        Ok(messages)
     }
 
     /// Pauses a query, and waits for its workers to stop it.

@@ -1,4 +1,4 @@
-//! [`Origins`]: the topics from which a chained query's event time comes, and how far that time has come in them (ADR 0059).
+//! [`Origins`]: the topics from which a query's event time comes, and how far that time has come in them (ADR 0059).
 
 use std::collections::BTreeMap;
 
@@ -6,13 +6,13 @@ use anyhow::{Context, Result, bail, ensure};
 use klamm_client::replay::Until;
 use klamm_model::Timestamp;
 use klamm_sql_planner::{Clock, Definition};
-use klamm_sql_tables::{Cluster, Reader, snapshot};
+use klamm_sql_tables::{Cluster, Reader, Slice, snapshot};
 use klamm_sql_topology::Scan;
 use klamm_streams::Config;
 
 use super::Catalog;
 
-/// How many of a partition's last offsets are read. Markers and malformed records have no time.
+/// How many of a partition's last offsets are read first. If none has a time, the search goes further back.
 const SAMPLED_OFFSETS: i64 = 32;
 
 impl Catalog {
@@ -44,12 +44,15 @@ impl Catalog {
         for writer in self.writers_of(clock.source.topic_id) {
             let name = &writer.name;
             ensure!(
-                writer.waits_for_records() || !writer.follows_chain(),
+                writer.options.grace.is_none() || writer.waits_for_records(),
                 "the query {name} follows the wall clock"
             );
             let traced = writer.plan().await?.trace(clock, &writer.sources);
             let traced = traced.with_context(|| {
-                format!("the query {name} doesn't take that time from a single record of a stream")
+                format!(
+                    "the query {name} doesn't take that time from a single record of a stream, or \
+                     holds its rows back by another time"
+                )
             })?;
             earlier.extend(traced.into_iter().map(|mut clock| {
                 // An operator that gets no rows can be this far behind its inputs.
@@ -72,11 +75,20 @@ pub struct Origins {
     origins: Vec<Origin>,
 }
 
-struct Origin {
+/// A topic whose records have an event time.
+pub struct Origin {
     scan: Scan,
     lag_ms: i64,
-    /// The offset up to which each partition was sampled, and its latest time so far.
-    partitions: BTreeMap<i32, (i64, Option<Timestamp>)>,
+    partitions: BTreeMap<i32, Sample>,
+}
+
+/// What is known about a partition.
+#[derive(Default)]
+struct Sample {
+    /// Later offsets haven't been looked at.
+    end: i64,
+    /// The latest time so far, and an offset at or before its record.
+    latest: Option<(Timestamp, i64)>,
 }
 
 impl Origins {
@@ -104,14 +116,16 @@ impl Origins {
         }
         let mut times = Vec::new();
         for origin in &mut self.origins {
-            times.push(origin.time(&catalog.cluster).await?);
+            let latest = origin.latest_times(&catalog.cluster, i64::MAX).await?;
+            let slowest = latest.into_values().min().flatten();
+            times.push(slowest.map(|time| Timestamp(time.0 - origin.lag_ms)));
         }
         Ok(times.into_iter().min().flatten())
     }
 }
 
 impl Origin {
-    fn new(clock: &Clock) -> Result<Origin> {
+    pub fn new(clock: &Clock) -> Result<Origin> {
         Ok(Origin {
             scan: clock.scan()?,
             lag_ms: clock.lag.as_millis() as i64,
@@ -119,28 +133,65 @@ impl Origin {
         })
     }
 
-    /// That of the slowest partition, minus the lag.
-    async fn time(&mut self, cluster: &Cluster) -> Result<Option<Timestamp>> {
-        let name = &self.scan.source.topic;
+    /// The time of each partition that the query reads, if a record within its last `offsets_max` offsets has one.
+    pub async fn latest_times(
+        &mut self,
+        cluster: &Cluster,
+        offsets_max: i64,
+    ) -> Result<BTreeMap<i32, Option<Timestamp>>> {
+        let (scan, name) = (&self.scan, &self.scan.source.topic);
         let topic = cluster.topic(name).await?;
         let topic = topic.with_context(|| format!("the topic {name} has been deleted"))?;
-        let mut reader = Reader::new(&cluster.client, name);
-        for mut slice in snapshot(&cluster.client, &topic).await? {
-            let (sampled, latest) = self.partitions.entry(slice.partition).or_default();
-            slice.offsets.start = (slice.offsets.end - SAMPLED_OFFSETS)
-                .max(slice.offsets.start)
-                .max(*sampled);
-            reader.start(slice.clone(), Until::Offset).await?;
-            while let Some(chunk) = reader.next().await? {
-                let times =
-                    (self.scan).times(chunk.records(), slice.partition, &cluster.schemas)?;
-                let limit = Timestamp::now().0 + Config::FUTURE_TOLERANCE.as_millis() as i64;
-                let trusted = times.into_iter().filter(|time| time.0 <= limit);
-                *latest = trusted.chain(*latest).max();
+        let (mut reader, mut times) = (Reader::new(&cluster.client, name), BTreeMap::new());
+        for Slice { partition, offsets } in snapshot(&cluster.client, &topic).await? {
+            if !scan.bounds.partitions.contains(&partition.into()) {
+                continue;
             }
-            *sampled = slice.offsets.end;
+            let sample = self.partitions.entry(partition).or_default();
+            // A query that starts now would no longer find that record either.
+            if sample
+                .latest
+                .is_some_and(|(_, offset)| offset < offsets.start)
+            {
+                *sample = Sample::default();
+            }
+            let first = (offsets.start.max(sample.end)).max(offsets.end - offsets_max);
+            let (mut end, mut count, mut found) = (offsets.end, SAMPLED_OFFSETS, None);
+            while found.is_none() && end > first {
+                let start = first.max(end - count);
+                let slice = Slice {
+                    partition,
+                    offsets: start..end,
+                };
+                found = latest_time(scan, &mut reader, slice, cluster)
+                    .await?
+                    .map(|time| (time, start));
+                (end, count) = (start, 2 * count);
+            }
+            (sample.end, sample.latest) = (offsets.end, sample.latest.max(found));
+            times.insert(partition, sample.latest.map(|(time, _)| time));
         }
-        let slowest = self.partitions.values().map(|(_, latest)| *latest).min();
-        Ok((slowest.flatten()).map(|time| Timestamp(time.0 - self.lag_ms)))
+        Ok(times)
     }
+}
+
+/// Like the query, it ignores times that are ahead of the wall clock.
+async fn latest_time(
+    scan: &Scan,
+    reader: &mut Reader,
+    slice: Slice,
+    cluster: &Cluster,
+) -> Result<Option<Timestamp>> {
+    let limit = Timestamp::now().0 + Config::FUTURE_TOLERANCE.as_millis() as i64;
+    let mut latest = None;
+    reader.start(slice, Until::Offset).await?;
+    while let Some(chunk) = reader.next().await? {
+        let times = scan.times(chunk.records(), chunk.slice.partition, &cluster.schemas)?;
+        latest = times
+            .into_iter()
+            .filter(|time| time.0 <= limit)
+            .chain(latest)
+            .max();
+    }
+    Ok(latest)
 }

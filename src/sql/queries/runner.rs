@@ -173,11 +173,11 @@ impl Runner {
     /// Makes event time wait for the queries that write the inputs, for as long as the returned tasks run.
     fn follow_chains(&self, mut config: Config, clocks: &[Clock]) -> (Config, JoinSet<Infallible>) {
         let mut tasks = JoinSet::new();
-        let sources = self
-            .query
-            .sources
-            .values()
-            .filter(|it| it.written_by.is_some() && self.query.options.grace.is_some());
+        let query = &self.query;
+        let sources = query.sources.values().filter(|source| {
+            query.waits_for_records()
+                || (query.options.grace.is_some() && source.written_by.is_some())
+        });
         for source in sources {
             let clocks = (clocks.iter()).filter(|clock| clock.source.topic_id == source.topic_id);
             let chain = Chain::new(

@@ -1,12 +1,9 @@
 //! `SHOW QUERIES`.
 
-use std::collections::BTreeSet;
-
 use anyhow::Result;
 use klamm_inspect::queries::Query;
-use klamm_model::Timestamp;
 use klamm_sql_data::{Row, Type, Value};
-use klamm_sql_planner::{DEFAULT_IDLE_TIMEOUT, Definition};
+use klamm_sql_planner::Definition;
 
 use super::Catalog;
 
@@ -68,36 +65,9 @@ impl Catalog {
             Value::Integer(status.in_future as i64),
             Value::Integer(status.dead_letters as i64),
             status.error.map_or(Value::Null, Value::text),
-            self.awaited_partitions(definition)
+            self.waits_for(definition)
                 .await
                 .map_or(Value::Null, Value::text),
         ])
-    }
-
-    /// The partitions without recent records, if those hold the query's windows open. A topic stands for all its partitions.
-    async fn awaited_partitions(&self, query: &Definition) -> Option<String> {
-        if !query.waits_for_records() {
-            return None;
-        }
-        let origins = match self.trace(query.plan().await.ok()?.clocks).await {
-            Ok(origins) => origins,
-            Err(reason) => return Some(reason.to_string()),
-        };
-        let (admin, mut names) = (self.cluster.client.admin(), Vec::new());
-        let recently = Timestamp(Timestamp::now().0 - DEFAULT_IDLE_TIMEOUT.as_millis() as i64);
-        for topic in BTreeSet::from_iter(origins.into_iter().map(|clock| clock.source.topic)) {
-            let firsts = admin.list_offsets(&topic, recently).await.ok()?;
-            let idle = BTreeSet::from_iter(
-                firsts
-                    .iter()
-                    .filter(|(_, first)| first.0 < 0)
-                    .map(|(partition, _)| partition),
-            );
-            match idle.len() == firsts.len() {
-                true => names.push(topic),
-                false => names.extend(idle.iter().map(|partition| format!("{topic}-{partition}"))),
-            }
-        }
-        (!names.is_empty()).then(|| names.join(", "))
     }
 }

@@ -18,7 +18,7 @@ use klamm_sql_language::{Create, Emit, Select, Statement};
 use klamm_sql_planner::Plan;
 use klamm_sql_queries::{Catalog, Failures};
 use klamm_sql_read::{Metadata, Source};
-use klamm_sql_tables::{Cluster, Inputs, RepeatableView, Slice, TableCache};
+use klamm_sql_tables::{Cluster, Inputs, RepeatableView, TableCache};
 
 pub use answer::{Answer, Columns, Rows, table_of};
 pub use insert::known_columns;
@@ -148,8 +148,7 @@ impl Session {
                 done("resumed", name)
             }
             Statement::Alter(name, options) => {
-                catalog.await?.alter(name, options).await?;
-                done("altered", name)
+                Answer::Done(catalog.await?.alter(name, options).await?)
             }
             Statement::Drop {
                 name,
@@ -189,17 +188,7 @@ impl Session {
             "created {} {name}; it runs while there is a worker: klamm sql serve",
             create.kind.name()
         )];
-        let waits = create.options.grace.is_some() && create.options.idle_timeout.is_none();
-        let is_uneven = |slices: &[Slice]| {
-            slices.iter().any(Slice::is_empty) && !slices.iter().all(Slice::is_empty)
-        };
-        if let Some((topic, _)) = snapshots.iter().find(|(_, it)| waits && is_uneven(it)) {
-            messages.push(format!(
-                "{topic} has empty partitions, so windows stay open until each partition has a \
-                 record. To close them anyway: ALTER QUERY {name} SET (idle_timeout = '10 \
-                 seconds')"
-            ));
-        }
+        messages.extend(catalog.warn_of_empty_partitions(name).await);
         Ok(messages)
     }
 

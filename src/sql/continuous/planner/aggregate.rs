@@ -11,8 +11,8 @@ use klamm_sql_topology::{Flow, Operator, Panes};
 use super::calls::plan_call;
 use super::{Planner, clock, panes};
 
-const CHANGES: &str =
-    "an aggregate's do, unless it has a window directly on records and WITH (grace = '…')";
+const CHANGES: &str = "an aggregate's do, unless it has a window directly on records and WITH (grace = '…'); a \
+     window over a join needs the joined rows in a stream of their own";
 
 /// These keep no values while rows are only added.
 const MERGED_CALLS: [&str; 7] = [

@@ -122,12 +122,6 @@ impl Definition {
             && self.dialect == Dialect::Current
     }
 
-    /// Whether its event time waits for the queries that write its inputs.
-    pub fn follows_chain(&self) -> bool {
-        self.options.grace.is_some()
-            && (self.sources.values()).any(|source| source.written_by.is_some())
-    }
-
     /// After this long without rows, an operator's time moves on with its inputs or the wall clock.
     pub fn idle_timeout(&self) -> Duration {
         match self.waits_for_records() {

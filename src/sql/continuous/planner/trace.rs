@@ -1,11 +1,15 @@
 //! [`Clock`]: an event time, which can be traced from a query's result back to the query's inputs (ADR 0059).
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::Result;
+use datafusion::arrow::datatypes::DataType;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::common::{Column, DFSchema, ExprSchema, plan_datafusion_err};
-use datafusion::logical_expr::{Aggregate, Expr, ExprSchemable, LogicalPlan, TableScan};
+use datafusion::logical_expr::{
+    Aggregate, Expr, ExprSchemable, LogicalPlan, TableScan, try_cast, when,
+};
 use datafusion::prelude::SessionConfig;
 use klamm_sql_data::Type;
 use klamm_sql_functions::{time_of, window_of};
@@ -46,6 +50,12 @@ impl Clock {
             .all(|column| Metadata::named(&column.name) == Some(Metadata::Timestamp))
     }
 
+    /// The topic and the columns from which the time is computed.
+    fn inputs(&self) -> (&str, BTreeSet<&str>) {
+        let columns = self.time.column_refs().into_iter();
+        (&self.source.topic, columns.map(Column::name).collect())
+    }
+
     /// The scan that computes the time.
     pub fn scan(&self) -> Result<Scan> {
         let session = language::context(SessionConfig::new(), Default::default()).state();
@@ -55,7 +65,7 @@ impl Clock {
 
 impl Plan {
     /// The clocks of the inputs that tell how far the result has come by `clock`. Once each has reached a time, no further row of
-    /// the result is older than that time minus the lag. `None` if the result's time isn't that of a single record.
+    /// the result is older than that time minus the lag. `None` if that can't be told.
     pub fn trace(&self, clock: &Clock, sources: &Sources) -> Option<Vec<Clock>> {
         let time = substitute(&clock.time, |column| {
             self.value_of(column, &clock.table.projected_schema)
@@ -65,7 +75,15 @@ impl Plan {
             has_grace: self.delay.is_some(),
         };
         let mut clocks = tracer.follow(&time, &self.logical)?;
-        // Rows wait for these.
+        // Rows wait for the plan's own clocks, which say nothing about another time.
+        let is_own = |traced: &Clock| {
+            self.clocks
+                .iter()
+                .any(|own| own.inputs() == traced.inputs())
+        };
+        if tracer.has_grace && !clocks.iter().all(is_own) {
+            return None;
+        }
         clocks.extend(self.clocks.iter().cloned());
         for traced in &mut clocks {
             traced.lag += clock.lag + self.delay.unwrap_or_default();
@@ -81,10 +99,17 @@ impl Plan {
             })?;
         match reader.field_from_column(column).ok()?.data_type() {
             read if read.is_nested() || *read == field.kind.to_arrow() => Some(value.clone()),
-            read if *read == Type::Timestamp.to_arrow() => {
-                time_of(value, self.logical.schema()).ok()
+            read if *read != Type::Timestamp.to_arrow() => {
+                Some(try_cast(value.clone(), read.clone()))
             }
-            _ => None,
+            // As the decoder does, a text of digits counts milliseconds.
+            read if field.kind == Type::Text => {
+                let millis = try_cast(value.clone(), DataType::Int64);
+                let time = time_of(&millis, self.logical.schema()).ok()?;
+                let parsed = try_cast(value.clone(), read.clone());
+                when(millis.is_not_null(), time).otherwise(parsed).ok()
+            }
+            _ => time_of(value, self.logical.schema()).ok(),
         }
     }
 }
@@ -111,10 +136,7 @@ impl Tracer<'_> {
                 self.follow(&time, &unnest.input)
             }
             LogicalPlan::Join(_) | LogicalPlan::AsOfJoin(_) | LogicalPlan::Window(_) => {
-                let input = node.inputs().into_iter().find(|input| {
-                    (time.column_refs().iter()).all(|column| input.schema().has_column(column))
-                })?;
-                self.follow(time, input)
+                self.to_inputs(time, node)
             }
             _ => {
                 let mut clocks = Vec::new();
@@ -126,22 +148,47 @@ impl Tracer<'_> {
         }
     }
 
+    /// For a node that passes on the columns of its inputs.
+    fn to_inputs(&self, time: &Expr, node: &LogicalPlan) -> Option<Vec<Clock>> {
+        let (columns, mut clocks) = (time.column_refs(), Vec::new());
+        let is_in = |input: &LogicalPlan, column: &Column| input.schema().has_column(column);
+        for input in node.inputs() {
+            if columns.iter().all(|column| is_in(input, column)) {
+                return self.follow(time, input);
+            }
+        }
+        // As in `coalesce(a.time, b.time)`. With a grace, these times are within the plan's delay of each other.
+        for input in node
+            .inputs()
+            .into_iter()
+            .filter(|_| self.has_grace && columns.len() == 2)
+        {
+            let own = columns.iter().find(|column| is_in(input, column))?;
+            let time = substitute(time, |_| Some(Expr::Column((*own).clone())))?;
+            clocks.extend(self.follow(&time, input)?);
+        }
+        (clocks.len() >= 2 && node.inputs().len() == 2).then_some(clocks)
+    }
+
     fn through_aggregate(&self, time: &Expr, node: &Aggregate) -> Option<Vec<Clock>> {
-        // The plan's delay includes the size of the window that has the grace.
+        let keys = Vec::from_iter(node.group_expr.iter().map(|key| key.clone().unalias()));
+        let size_of = |key: &Expr| {
+            let in_records = in_records(key, &node.input, self.sources)?;
+            Some(micros(window_of(in_records.first()?).ok()??.1))
+        };
+        // The first window has the grace, so the plan's delay includes its size.
+        let window =
+            (keys.iter().filter(|_| self.has_grace)).find_map(|key| Some((key, size_of(key)?)));
         let mut included = Duration::ZERO;
         let time = substitute(time, |column| {
             let index = node.schema.maybe_index_of_column(column)?;
-            let Some(key) = node.group_expr.get(index) else {
-                return chosen_value(&node.aggr_expr[index - node.group_expr.len()]);
+            let Some(key) = keys.get(index) else {
+                return chosen_value(&node.aggr_expr[index - keys.len()]);
             };
-            let key = key.clone().unalias();
-            if self.has_grace
-                && let Some([window, ..]) = in_records(&key, &node.input, self.sources).as_deref()
-                && let Ok(Some((_, size))) = window_of(window)
-            {
-                included = micros(size);
+            if let Some((_, size)) = window.filter(|(window, _)| *window == key) {
+                included = size;
             }
-            Some(session_of(&key).map_or(&key, |(time, _)| time).clone())
+            Some(session_of(key).map_or(key, |(time, _)| time).clone())
         })?;
         let mut clocks = self.follow(&time, &node.input)?;
         for clock in &mut clocks {

@@ -5,7 +5,7 @@ use klamm_sql_language::{self as language, Sources, Statement};
 use super::rig::{Input, Rig, record, schemas};
 use crate::Plan;
 
-const VALUE: &str = r#"{"id": 1, "n": 7200500, "m": 3000, "list": [1]}"#;
+const VALUE: &str = r#"{"id": 1, "n": 7200500, "m": 3000, "digits": "4000", "list": [1]}"#;
 
 async fn plan(statement: &str) -> (Plan, Sources) {
     let input = |topic| Input {
@@ -88,6 +88,17 @@ async fn a_time_is_traced_to_the_records_that_it_comes_from() {
              ON t.id = u.id AND u.m BETWEEN t.n AND t.n + 20000",
             &[("t", N, 25), ("u", 3000, 25)],
         ),
+        ("AS SELECT digits AS time FROM t", &[("t", 4000, 0)]),
+        (
+            "WITH (grace = '5s') AS SELECT coalesce(t.n, u.m) AS time FROM t FULL JOIN u \
+             ON t.id = u.id AND u.m BETWEEN t.n AND t.n + 20000",
+            &[("t", N, 25), ("u", 3000, 25)],
+        ),
+        (
+            "WITH (grace = '5s') AS SELECT tumble(n, '1 hour') AS time, count(*) AS c FROM t \
+             GROUP BY tumble(n, '10s'), tumble(n, '1 hour')",
+            &[("t", N, 15), ("t", N, 3615)],
+        ),
     ];
     for (writer, expected) in cases {
         let expected = (expected.iter()).map(|(topic, time, lag)| (topic.to_string(), *time, *lag));
@@ -96,9 +107,10 @@ async fn a_time_is_traced_to_the_records_that_it_comes_from() {
 }
 
 #[tokio::test]
-async fn a_time_that_no_single_record_has_is_not_traced() {
+async fn a_time_whose_progress_no_record_shows_is_not_traced() {
     for writer in [
         "AS SELECT greatest(t.n, u.n) AS time FROM t JOIN u ON t.id = u.id",
+        "WITH (grace = '5s') AS SELECT max(m) AS time FROM t GROUP BY tumble(n, '1s')",
         "AS SELECT unnest(list) AS time FROM t",
         "AS SELECT n AS time FROM t UNION ALL SELECT 0 FROM u",
         "WITH (grace = '5s') AS SELECT sum(n)::BIGINT AS time FROM t GROUP BY tumble(n, '1s')",
