@@ -1,12 +1,13 @@
 //! No chain of queries loses a row of records that are in order, however producers and workers pause and fail.
 //!
-//! The faults go on for `KLAMM_CHAOS_SECONDS`. `KLAMM_SEED` repeats them.
+//! There are as many rounds of faults as begin within `KLAMM_CHAOS_SECONDS`. `KLAMM_SEED` repeats them.
 
 use std::collections::BTreeMap;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use klamm_harness::env_number;
+use klamm_harness::process::Process;
 use klamm_harness::rng::Rng;
 use serde_json::json;
 
@@ -15,8 +16,9 @@ use crate::server::{Server, record};
 const PARTITIONS: usize = 3;
 const MINUTE: i64 = 60_000;
 const HOUR: i64 = 60 * MINUTE;
-/// Longer than a reader takes to confirm the progress of a query with a grace.
-const STANDSTILL_MAX: Duration = Duration::from_secs(45);
+/// More than any of the streams holds a row back.
+const LAG_MAX: i64 = 15 * MINUTE;
+const ACTIONS_PER_ROUND: usize = 8;
 
 /// Each stream has a time `n`, and the number `c` of the kept records that a row stands for.
 const STREAMS: [(&str, &str); 6] = [
@@ -72,6 +74,15 @@ impl Producers<'_> {
         let records = (lines.iter()).map(|line| record("t", line).partition(partition as i32));
         self.server.write(records);
     }
+
+    /// Only the partitions that are behind get records. So a restarted query has to remember the time of the others.
+    fn pass_next_hour(&mut self, rng: &mut Rng) -> i64 {
+        let hour = self.times.iter().min().unwrap() / HOUR + 1;
+        for partition in 0..PARTITIONS {
+            self.advance(partition, hour * HOUR + LAG_MAX, !rng.one_in(3), rng);
+        }
+        hour
+    }
 }
 
 #[test]
@@ -96,39 +107,49 @@ fn a_long_search_finds_no_late_row_in_a_chain() {
     let start_worker =
         |state| server.worker_with(&["--state-dir", state, "--session-timeout", "3s"]);
     let mut workers = ["a", "b"].map(|state| (state, start_worker(state)));
+    let restart = |(state, worker): &mut (&'static str, Process)| {
+        worker.kill();
+        *worker = start_worker(state);
+    };
 
     let start = Instant::now();
     while start.elapsed().as_secs() < env_number("KLAMM_CHAOS_SECONDS", 120) {
-        let (name, _) = STREAMS[rng.below(STREAMS.len())];
-        match rng.below(10) {
-            0 => {
-                let (state, worker) = &mut workers[rng.below(2)];
-                worker.kill();
-                *worker = start_worker(state);
-            }
-            1 => _ = server.run(&format!("PAUSE QUERY {name}")),
-            2 | 3 => _ = server.run(&format!("RESUME QUERY {name}")),
-            4 => sleep(rng.duration_below(STANDSTILL_MAX)),
-            _ => {
-                let partition = rng.below(PARTITIONS);
-                let until = producers.times[partition] + rng.below(3 * HOUR as usize) as i64;
-                producers.advance(partition, until, !rng.one_in(3), &mut rng);
+        for _ in 0..ACTIONS_PER_ROUND {
+            match rng.below(8) {
+                0 => restart(&mut workers[rng.below(2)]),
+                1 => _ = server.run(&format!("PAUSE QUERY {}", rng.pick(&STREAMS).unwrap().0)),
+                2 | 3 => sleep(rng.duration_below(Duration::from_secs(10))),
+                _ => {
+                    let partition = rng.below(PARTITIONS);
+                    let until = producers.times[partition] + rng.below(3 * HOUR as usize) as i64;
+                    producers.advance(partition, until, !rng.one_in(3), &mut rng);
+                }
             }
         }
-    }
-
-    let end = (producers.times.iter().max().unwrap() / HOUR + 1) * HOUR;
-    for partition in 0..PARTITIONS {
-        producers.advance(partition, end + HOUR / 2, false, &mut rng);
-    }
-    let counts = producers.counts.values().filter(|count| **count > 0);
-    let expected = Vec::from_iter(counts.map(i64::to_string));
-    let expected = Vec::from_iter(expected.iter().map(String::as_str));
-    for (name, _) in STREAMS {
-        server.run(&format!("RESUME QUERY {name}"));
-    }
-    for (name, _) in STREAMS {
-        let query = format!("SELECT c FROM hours_of_{name} ORDER BY hour");
-        server.await_rows(&query, &expected);
+        for (name, _) in STREAMS {
+            server.run(&format!("RESUME QUERY {name}"));
+        }
+        if rng.one_in(2) {
+            // The next workers won't read these records again.
+            for (name, _) in STREAMS {
+                server.await_status(json!({"name": name, "lag": 0}));
+            }
+            workers.iter_mut().for_each(restart);
+        }
+        let end = producers.pass_next_hour(&mut rng);
+        let counts = producers.counts.range(..end).map(|(_, count)| *count);
+        let expected = Vec::from_iter(
+            counts
+                .filter(|count| *count > 0)
+                .map(|count| count.to_string()),
+        );
+        let expected = Vec::from_iter(expected.iter().map(String::as_str));
+        for (name, _) in STREAMS {
+            let query = format!(
+                "SELECT c FROM hours_of_{name} ORDER BY hour LIMIT {}",
+                expected.len()
+            );
+            server.await_rows(&query, &expected);
+        }
     }
 }
