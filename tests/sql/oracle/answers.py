@@ -65,12 +65,12 @@ class Server:
 
 
 def ask_command_line(query):
-    """For a result of numbers. CSV has no types."""
+    """For a result of numbers. CSV has no types, and guards -inf like a formula."""
     ended = subprocess.run([os.environ["KLAMM"], "sql", "--output", "csv", query], capture_output=True, text=True, check=False)
     if ended.returncode:
         return Answer(error=ended.stderr)
     _, *rows = csv.reader(ended.stdout.splitlines())
-    return Answer(rows=[tuple(cell or None for cell in row) for row in rows])
+    return Answer(rows=[tuple(cell.removeprefix("'") or None for cell in row) for row in rows])
 
 
 class Likeness(IntEnum):

@@ -49,6 +49,7 @@ KEPT = [
     (r"\[", r"^-|^0$"),
     (r"corr|var_pop\(DISTINCT", r"NaN|Infinity"),
     (r"^to_timestamp", r"\.\d{7}|e-"),
+    (r"interval", r"\.\d+ ?(mon|year)"),
     (r"DISTINCT |GROUP BY|UNION|INTERSECT|EXCEPT|JOIN| IN \(SELECT|mode|EXISTS|WHERE r|min|max|_disc|ANY \(SELECT|ALL \(SELECT|ORDER BY", r"mon|^-?(2[4-9]|[3-9]\d|\d{3,}):|days? [-+]|^-.*days? \d"),
 ]
 
@@ -149,6 +150,8 @@ class Checker:
         if failing:
             row, error = self.random.choice(failing)
             self.check_failure(form, select([row]), error)
+        if "timestamptz" in kind and self.klamm.zone != "UTC":
+            expected = {row: value for row, value in expected.items() if not re.search(r"\d{5,}-\d\d-", value or "")}
         if not expected:
             return
         query = select(expected)

@@ -19,6 +19,8 @@ use crate::{Dialect, Sources};
 pub struct Kinds {
     /// By the names of fields and aliases, in whichever scope. `None` if it is unknown, or differs between them.
     names: BTreeMap<String, Option<TimeKind>>,
+    /// The names of the fields that are integers.
+    integers: BTreeSet<String>,
     /// Then only schemas and `AT TIME ZONE` count, since `TIMESTAMP` and JSON without an offset are often meant as UTC.
     is_strict: bool,
     dialect: Dialect,
@@ -65,6 +67,7 @@ impl Kinds {
             _ => field.time_kind,
         };
         self.add(&field.name, kind);
+        (self.integers).extend((field.kind == Type::Bigint).then(|| field.name.clone()));
         let inner = field
             .kind
             .inner_struct()
@@ -120,6 +123,19 @@ impl Kinds {
         }
     }
 
+    fn is_integer(&self, expr: &Expr) -> bool {
+        match expr {
+            Expr::Identifier(name) => self.integers.contains(&name.value),
+            Expr::CompoundIdentifier(path) => path
+                .last()
+                .is_some_and(|name| self.integers.contains(&name.value)),
+            Expr::Nested(inner) => self.is_integer(inner),
+            Expr::Value(literal) => matches!(literal.value, ast::Value::Number(..)),
+            Expr::BinaryOp { left, right, .. } => self.is_integer(left) && self.is_integer(right),
+            _ => false,
+        }
+    }
+
     fn of(&self, expr: &Expr) -> Option<TimeKind> {
         match expr {
             Expr::Identifier(name) => *self.names.get(&name.value)?,
@@ -132,6 +148,12 @@ impl Kinds {
                 .of(expr)
                 .filter(|it| Some(*it) == kind_of_type(data_type)),
             Expr::Cast { data_type, .. } => kind_of_type(data_type),
+            // Beside a date, an integer counts days, and is no time itself.
+            Expr::BinaryOp {
+                left,
+                op: BinaryOperator::Plus,
+                right,
+            } if self.dialect == Dialect::Current && self.is_integer(left) => self.of(right),
             Expr::BinaryOp {
                 left,
                 op: BinaryOperator::Plus,
