@@ -146,3 +146,19 @@ mod tests {
         }
     }
 }
+
+#[test]
+fn the_manual_has_every_option() {
+    use klamm_command::reference;
+
+    let page = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../../docs/reference/commands.md"
+    );
+    let command = <Args as clap::CommandFactory>::command();
+    reference::check(
+        page,
+        "klamm sql",
+        &reference::sections("klamm sql", &command),
+    );
+}

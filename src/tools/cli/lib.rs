@@ -194,6 +194,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     use clap::{CommandFactory, Parser};
+    use klamm_command::reference;
 
     use super::Cli;
 
@@ -206,6 +207,25 @@ mod tests {
     fn help_shows_a_commands_long_description() {
         let help = Cli::try_parse_from(["klamm", "txn", "hanging", "--help"]).unwrap_err();
         assert!(help.to_string().contains("no timeout ends it"), "{help}");
+    }
+
+    #[test]
+    fn the_manual_has_every_command_and_option() {
+        let page = concat!(
+            env!("CARGO_MANIFEST_DIR"),
+            "/../../../docs/reference/commands.md"
+        );
+        let cli = Cli::command();
+        // `klamm-sql` describes itself, and only builds for chaos tests have `fault`.
+        let commands = (cli.get_subcommands())
+            .filter(|command| !["sql", "fault"].contains(&command.get_name()));
+        let sections = commands
+            .map(|command| reference::sections(&format!("klamm {}", command.get_name()), command));
+        reference::check(
+            page,
+            "klamm",
+            &(reference::connection_options() + &String::from_iter(sections)),
+        );
     }
 
     #[test]

@@ -18,11 +18,21 @@ pub struct Args {
     file: ConfigFile,
     /// Highest metadata version to support, to imitate an earlier build
     #[cfg(feature = "chaos")]
-    #[arg(long, env = "KLAMM_METADATA_VERSION_MAX", value_name = "VERSION")]
+    #[arg(
+        long,
+        env = "KLAMM_METADATA_VERSION_MAX",
+        value_name = "VERSION",
+        hide = true
+    )]
     metadata_version_max: Option<u16>,
     /// Highest version of the peer protocol to support, to imitate another build
     #[cfg(feature = "chaos")]
-    #[arg(long, env = "KLAMM_LINK_VERSION_MAX", value_name = "VERSION")]
+    #[arg(
+        long,
+        env = "KLAMM_LINK_VERSION_MAX",
+        value_name = "VERSION",
+        hide = true
+    )]
     link_version_max: Option<u16>,
 }
 

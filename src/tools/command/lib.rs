@@ -7,6 +7,7 @@ pub mod ends;
 pub mod error;
 pub mod output;
 pub mod profile;
+pub mod reference;
 pub mod registry;
 pub mod signals;
 pub mod workers;

@@ -3,6 +3,7 @@
 mod continuous;
 mod dialect;
 mod language;
+mod manual;
 mod random;
 mod results;
 mod rig;
