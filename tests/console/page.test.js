@@ -378,6 +378,8 @@ test("the bucket's sizes, backlog and problems are shown, and its records can be
   await see(page.getByRole('table'), 'order-42');
 
   await node.run('klamm topic alter searched -c remote.log.copy.disable=false; klamm backup now');
+  await follow(page, 'Topics');
+  await see(page.getByRole('row', { name: 'searched' }), /local, 2\.\d MiB remote/);
   await follow(page, 'Overview');
   await see(figure('Remote'), /^6\.\d MiB/);
   await see(figure('Uploads'), 'Up to date');

@@ -15,6 +15,7 @@ use crate::error::{ApiError, Result};
 use klamm_client::{ConfigChange, NewTopic};
 use klamm_engine::metadata::{Topic, TopicConfig};
 use klamm_inspect::commands::Command;
+use klamm_inspect::remote::RemoteStatus;
 use klamm_inspect::units::setting_value;
 use klamm_inspect::usage::Usage;
 use klamm_model::{BrokerId, Offset, Operation, Resource, SQL_PREFIX, join, plural};
@@ -63,11 +64,15 @@ pub struct TopicSummary {
     records: Option<Int64>,
     /// The size of one replica, without the records that are only in the bucket.
     size_bytes: Option<u64>,
+    is_tiered: bool,
+    /// The size of a tiered topic in the bucket, which includes the uploaded records that are still local. It is null for other
+    /// topics, and unless all leaders have answered.
+    remote_bytes: Option<u64>,
     traffic: Traffic,
 }
 
 impl TopicSummary {
-    fn new(call: &Call, topic: &Topic, usage: &Usage) -> TopicSummary {
+    fn new(call: &Call, topic: &Topic, usage: &Usage, remote: &RemoteSizes) -> TopicSummary {
         let (name, partitions) = (topic.name.as_str(), &topic.partitions);
         let stored = usage.stored(name, partitions.len());
         TopicSummary {
@@ -85,8 +90,38 @@ impl TopicSummary {
                 .count(),
             records: stored.map(|it| it.offsets.into()),
             size_bytes: stored.map(|it| it.size_bytes),
+            is_tiered: topic.is_tiered(),
+            remote_bytes: remote.of(topic),
             traffic: usage.rates(name).into(),
         }
+    }
+}
+
+/// The number of reported partitions of each topic, and their size in the bucket.
+#[derive(Default)]
+struct RemoteSizes(BTreeMap<String, (usize, u64)>);
+
+impl RemoteSizes {
+    /// For one topic or all. The nodes are only asked if any is tiered.
+    async fn gather(call: &Call, wanted: Option<&str>) -> RemoteSizes {
+        let is_wanted = |topic: &Topic| wanted.is_none_or(|name| name == topic.name.as_str());
+        let mut sizes = RemoteSizes::default();
+        if call
+            .topics()
+            .any(|topic| topic.is_tiered() && is_wanted(topic))
+            && let Ok(status) = RemoteStatus::gather(&call.admin, wanted).await
+        {
+            for partition in status.partitions {
+                let (count, bytes) = sizes.0.entry(partition.topic).or_default();
+                (*count, *bytes) = (*count + 1, *bytes + partition.remote_bytes);
+            }
+        }
+        sizes
+    }
+
+    fn of(&self, topic: &Topic) -> Option<u64> {
+        let (count, bytes) = *self.0.get(topic.name.as_str())?;
+        (topic.is_tiered() && count == topic.partitions.len()).then_some(bytes)
     }
 }
 
@@ -96,7 +131,11 @@ pub fn is_internal(call: &Call, topic: &str) -> bool {
 }
 
 pub async fn list(call: &Call, input: ListTopics) -> Result<Page<TopicSummary>> {
-    let mut usage = Usage::of(&call.admin, &call.active_nodes(), None).await;
+    let nodes = call.active_nodes();
+    let (mut usage, remote) = tokio::join!(
+        Usage::of(&call.admin, &nodes, None),
+        RemoteSizes::gather(call, None)
+    );
     let is_found = containing(&input.search);
     let is_wanted = |name: &str| is_found(name) && (input.internal || !is_internal(call, name));
     let mut topics = Vec::from_iter(call.topics().filter(|it| is_wanted(it.name.as_str())));
@@ -107,10 +146,8 @@ pub async fn list(call: &Call, input: ListTopics) -> Result<Page<TopicSummary>> 
             TopicOrder::Partitions => partitions as u64,
             TopicOrder::Records => usage.stored(name, partitions).unwrap_or_default().offsets,
             TopicOrder::Size => {
-                usage
-                    .stored(name, partitions)
-                    .unwrap_or_default()
-                    .size_bytes
+                let local = usage.stored(name, partitions).unwrap_or_default();
+                local.size_bytes.max(remote.of(topic).unwrap_or(0))
             }
             TopicOrder::Traffic => usage.rates(name).bytes() as u64,
         })
@@ -119,7 +156,9 @@ pub async fn list(call: &Call, input: ListTopics) -> Result<Page<TopicSummary>> 
         Page::of(topics, input.offset, input.limit),
         std::mem::take(&mut usage.missing),
     );
-    Ok(page.map(missing, |topic| TopicSummary::new(call, topic, &usage)))
+    Ok(page.map(missing, |topic| {
+        TopicSummary::new(call, topic, &usage, &remote)
+    }))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -167,8 +206,9 @@ struct Setting {
 pub async fn describe(call: &Call, input: DescribeTopic) -> Result<TopicDetails> {
     let (name, topic) = (&*input.name, call.topic(&input.name)?);
     let nodes = call.active_nodes();
-    let (mut usage, settings) = tokio::join!(
+    let (mut usage, remote, settings) = tokio::join!(
         Usage::of(&call.admin, &nodes, Some(name)),
+        RemoteSizes::gather(call, Some(name)),
         settings(call, name)
     );
     let missing = std::mem::take(&mut usage.missing);
@@ -178,7 +218,7 @@ pub async fn describe(call: &Call, input: DescribeTopic) -> Result<TopicDetails>
         input.limit,
     );
     Ok(TopicDetails {
-        summary: TopicSummary::new(call, topic, &usage),
+        summary: TopicSummary::new(call, topic, &usage, &remote),
         partitions: partitions.map(missing, |(number, partition)| {
             let log = usage
                 .topics

@@ -45,7 +45,7 @@ export function topicPage() {
 function summary(topic) {
   return figures([
     ['Records', recordCount(topic)],
-    ['Size', size(topic.size_bytes)],
+    [topic.is_tiered ? 'Size on disk' : 'Size', size(topic.size_bytes)],
     ['Written', rate(topic.traffic.records_in)],
     ['Read', sizeRate(topic.traffic.bytes_out)],
     ['Partitions', integer(topic.partitions)],

@@ -34,11 +34,17 @@ function list(topics) {
     { title: 'Partitions', cell: (it) => integer(it.partitions), kind: 'number extra', sort: 'partitions' },
     { title: 'Replicas', cell: (it) => it.replication_factor, kind: 'number extra' },
     { title: 'Records', cell: recordCount, kind: 'number', sort: 'records' },
-    { title: 'Size', cell: (it) => size(it.size_bytes), kind: 'number', sort: 'size' },
+    { title: 'Size', cell: topicSize, kind: 'number', sort: 'size' },
     { title: 'Records/s', cell: (it) => rounded(it.traffic.records_in), kind: 'number extra' },
     { title: 'In', cell: (it) => sizeRate(it.traffic.bytes_in), kind: 'number extra', sort: 'traffic' },
     { title: 'Out', cell: (it) => sizeRate(it.traffic.bytes_out), kind: 'number extra' },
   ], { key: (it) => it.name, href: (it) => link('topic', { name: it.name }) });
+}
+
+/** @param {Schemas['TopicSummary']} topic */
+function topicSize(topic) {
+  const local = size(topic.size_bytes);
+  return topic.is_tiered ? `${local} local, ${size(topic.remote_bytes)} remote` : local;
 }
 
 /** @param {Schemas['TopicSummary']} topic */
