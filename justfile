@@ -31,6 +31,10 @@ lock-python *ARGS:
             {{ARGS}} "$file" --output-file "${file%.in}.txt" || exit; \
     done
 
+# The manual as a site with a search, in target/site
+docs:
+    packaging/site/build.py
+
 # The tests
 test:
     cargo test

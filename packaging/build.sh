@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Packs the binaries, the config, systemd units, shell completions, manual pages and the documentation:
+# Packs the binaries, the config, systemd units, shell completions, manual pages, and the documentation as Markdown and as a site:
 #
 #   packaging/build.sh [DIRECTORY [KLAMM [KLAMM_SQL]]]     default: target/package, and new release builds
 #
@@ -47,16 +47,17 @@ install -D -m 644 /dev/null "$root/usr/share/fish/vendor_completions.d/klamm.fis
 "${run_klamm[@]}" man "$root/usr/share/man/man1"
 gzip -9n "$root"/usr/share/man/man1/*
 packaging/licenses.py "$target" klamm klamm-sql >"$work/THIRD-PARTY-LICENSES"
-documents=(README.md LICENSE "$work/THIRD-PARTY-LICENSES" packaging/grafana.json packaging/alerts.yml)
+documents=(README.md SECURITY.md LICENSE "$work/THIRD-PARTY-LICENSES" packaging/grafana.json packaging/alerts.yml)
 install -D -m 644 -t "$root/usr/share/doc/klamm" "${documents[@]}"
-cp -r docs "$root/usr/share/doc/klamm"
+packaging/site/build.py "$work/manual" >/dev/null
+cp -r docs "$work/manual" "$root/usr/share/doc/klamm"
 install -D -m 644 /dev/null "$root/etc/klamm/klamm.toml"
 sed 's|^data_dir = "./data"$|data_dir = "/var/lib/klamm"|' config/klamm.toml >"$root/etc/klamm/klamm.toml"
 grep -q '^data_dir = "/var/lib/klamm"$' "$root/etc/klamm/klamm.toml"
 
 # The archive can be unpacked anywhere: its config uses a relative data directory.
 mkdir "$work/$name"
-cp -r "$root"/usr/bin/* "$root/usr/share/man" packaging/*.service "${documents[@]}" config docs "$work/$name"
+cp -r "$root"/usr/bin/* "$root/usr/share/man" packaging/*.service "${documents[@]}" config docs "$work/manual" "$work/$name"
 mkdir "$work/$name/completions"
 find "$root/usr/share" -path '*completions*/*' -type f -exec cp -t "$work/$name/completions" {} +
 mv "$work/$name/completions/klamm" "$work/$name/completions/klamm.bash"

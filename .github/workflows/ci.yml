@@ -1,4 +1,4 @@
-# Runs the gate on every change, and the full checks every night and for a tag. For a tag, it then builds the release's
+# Runs the gate and builds the manual's site on every change, and runs the full checks every night and for a tag. For a tag, it then builds the release's
 # files as artifacts of the run. It publishes nothing.
 name: CI
 
@@ -94,6 +94,22 @@ jobs:
         with:
           path: ~/.cache/klamm/sql
           key: ${{ steps.sql.outputs.cache-primary-key }}
+
+  manual:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
+      - uses: mamba-org/setup-micromamba@v2
+      - run: packaging/site/build.py
+      - uses: actions/upload-artifact@v5
+        with:
+          name: manual
+          path: target/site
 
   linux:
     if: github.ref_type == 'tag'

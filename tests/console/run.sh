@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests the console in headless Chromium, against real nodes. It needs Node.js 26.
+# Tests the console in headless Chromium, against real nodes, and the manual's site. It needs Node.js 26.
 #
 #   tests/console/run.sh [PATTERN]             the tests whose names match, or all
 #   KLAMM_BINARY=FILE tests/console/run.sh     … with this binary, which needs the feature chaos, instead of a new build
@@ -40,6 +40,8 @@ lint)
     [ -n "${KLAMM_BINARY:-}" ] || cargo build --features chaos --bin klamm
     KLAMM_BINARY=$(realpath "${KLAMM_BINARY:-${CARGO_TARGET_DIR:-target}/debug/klamm}")
     export KLAMM_BINARY
+    packaging/site/build.py "$work/site" >/dev/null
+    .ci/tool lychee --offline --include-fragments --no-progress --exclude-path 404.html "$work/site"
     cd "$work"
     node --test --test-reporter spec --test-concurrency 2 --test-name-pattern "${1:-.}" ./*.test.js
     ;;
