@@ -43,7 +43,7 @@ LENIENT = re.compile(r"^LIKE pattern must not end|^initial position must not be 
 GROWING = re.compile(r"^(repeat|[lr]pad|right)\(")
 # The differences that are kept on purpose: a form that matches isn't tried with values that match.
 KEPT = [
-    (r"", r" BC|^\d{5,}-\d\d-"),
+    (r"", r" BC|^(\d{5,}|[-+]\d{4,})-\d\d-"),
     (r"<|>|greatest|least|min|max|ORDER BY|BETWEEN|array_position", r"^\{.*NULL"),
     (r"~|regexp_|SIMILAR|substring", r"\\|\[[^]]*\["),
     (r"\[", r"^-|^0$"),

@@ -16,9 +16,9 @@ use super::operators::PLACES;
 pub fn correct(value: &mut Operand, target: &DataType) {
     match (&value.data_type, target) {
         (_, DataType::Utf8) => to_text(value),
-        (DataType::Utf8, DataType::Binary) => value.pass_to(as_bytes()),
-        (DataType::Utf8, DataType::List(_)) => value.pass_to(as_items()),
-        (DataType::Utf8, &INTERVAL) => value.pass_to(interval_in_units()),
+        (text, DataType::Binary) if text.is_string() => value.pass_to(as_bytes()),
+        (text, DataType::List(_)) if text.is_string() => value.pass_to(as_items()),
+        (text, &INTERVAL) if text.is_string() => value.pass_to(interval_in_units()),
         (DataType::Duration(_), &INTERVAL) => value.pass_to(as_interval()),
         // Like an integer, a quotient of integers counts milliseconds.
         (DataType::Float64, DataType::Timestamp(..)) if value.kind == Kind::Numeric => {

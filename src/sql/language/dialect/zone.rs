@@ -101,6 +101,12 @@ impl Zone<'_> {
             ("date_part" | "to_char" | "to_date", _) => {
                 arguments.iter_mut().for_each(|time| self.localize(time))
             }
+            // PostgreSQL may take the date for an instant, depending on the other argument.
+            ("date_bin", times) if times.iter().any(|time| time.data_type == DataType::Date32) => {
+                return plan_err!(
+                    "outside UTC, date_bin takes no date: cast it to TIMESTAMP or TIMESTAMPTZ"
+                );
+            }
             ("date_bin", [_, _, _]) => self.unify(arguments, &[1, 2])?,
             ("date_trunc", [unit, time])
                 if is_instant(time) || time.data_type == DataType::Date32 =>

@@ -41,6 +41,10 @@ async fn one_off_and_continuous_queries_have_the_same_rules() {
             "max(coalesce(t.at::date, '2026-01-01') - '2026-01-01')",
             "30",
         ),
+        (
+            "count(right(nullif(s, s), n::int)::text[]) FILTER (WHERE s IS NULL)",
+            "0",
+        ),
         ("max(o ->> 'k')", r#""w""#),
         ("variance(mod(n, 2))", "0.5"),
         ("percentile_disc(0.5) WITHIN GROUP (ORDER BY n)", "250"),

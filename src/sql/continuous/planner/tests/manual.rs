@@ -30,8 +30,12 @@ fn code(row: &str, cell: usize) -> String {
 }
 
 async fn result_of(rig: &Rig, example: &str) -> String {
-    let query = format!("SELECT {example} AS v FROM t");
-    let mut rows = rig.once(&query).await.expect(&query);
+    // The rig sorts the rows, and an aggregate has no time to sort by.
+    let mut query = format!("SELECT placed, {example} AS v FROM t");
+    if rig.once(&query).await.is_err() {
+        query = format!("SELECT {example} AS v FROM t");
+    }
+    let rows = rig.once(&query).await.expect(&query);
     let remark = match rig
         .continuously(&format!("CREATE TABLE out AS {query}"))
         .await
@@ -39,13 +43,17 @@ async fn result_of(rig: &Rig, example: &str) -> String {
         Ok(_) => "",
         Err(_) => " †",
     };
-    if rows.iter().all(|row| *row == rows[0]) {
-        rows.truncate(1);
+    let value = |row: &String| {
+        format!(
+            "`{}`",
+            row[..row.len() - 1].split_once(r#""v":"#).unwrap().1
+        )
+    };
+    let mut values = Vec::from_iter(rows.iter().map(value));
+    if values.iter().all(|value| *value == values[0]) {
+        values.truncate(1);
     }
-    let values = rows
-        .iter()
-        .map(|row| format!("`{}`", &row[r#"{"v":"#.len()..row.len() - 1]));
-    Vec::from_iter(values).join(", ").replace('|', "\\|") + remark
+    values.join(", ").replace('|', "\\|") + remark
 }
 
 /// DataFusion's functions that no example calls.
