@@ -24,7 +24,7 @@ DECISIONS = DOCS / "internals/adr"
 SETTINGS = REPOSITORY / "config/klamm.toml"
 # Code comes first, so that nothing in it is taken for a link.
 CODE_OR_LINK = re.compile(r"```.*?```|`[^`\n]*`|\[(?P<text>(?:`[^`]*`|[^]`])+)\]\((?P<path>[^)#:\s]+)(?P<fragment>#[^)]*)?\)", re.DOTALL)
-ENTRY = re.compile(r"^(?P<level>#{2,3}) (?P<heading>.+)|^- \[(?P<title>.+?)\]\((?P<path>.+?)\)", re.MULTILINE)
+ENTRY = re.compile(r"^#{2,3} (?P<heading>.+)|^- \[(?P<title>.+?)\]\((?P<path>.+?)\)", re.MULTILINE)
 
 
 def place_of(file: Path) -> Path:
@@ -38,19 +38,17 @@ def place_of(file: Path) -> Path:
 def navigation() -> Iterator[tuple[str, Path | None]]:
     """The lines of mdBook's SUMMARY.md, each with its page if it has any."""
     yield "[Overview](index.md)\n", INDEX
-    indent = ""
     for entry in ENTRY.finditer(INDEX.read_text(encoding="utf-8")):
-        if entry["level"]:
-            indent = "" if entry["level"] == "##" else "  "
-            yield f"- [{entry['heading']}]()" if indent else f"\n# {entry['heading']}\n", None
+        if entry["heading"]:
+            yield f"\n# {entry['heading']}\n", None
             continue
         page = (DOCS / entry["path"]).resolve()
         if page.suffix == ".md" or page == SETTINGS:
-            yield f"{indent}- [{entry['title']}]({place_of(page)})", page
+            yield f"- [{entry['title']}]({place_of(page)})", page
         if page.parent == DECISIONS:
             for decision in sorted(DECISIONS.glob("[0-9]*.md")):
                 title = decision.read_text(encoding="utf-8").partition("\n")[0].removeprefix("# ")
-                yield f"{indent}  - [{title}]({place_of(decision)})", decision
+                yield f"  - [{title}]({place_of(decision)})", decision
 
 
 def settings_as_markdown() -> str:
