@@ -158,6 +158,7 @@ impl Scope<'_> {
 
     /// The kind of a column or a subquery. A subquery is corrected, and a column of an outer query gets its corrected type.
     fn look_up(&self, expr: &mut Expr, operands: &[Kind]) -> Result<Option<Kind>> {
+        let row = self.kinds_in_row(expr);
         let query = match expr {
             Expr::Column(column) => return Ok(self.find(column).map(|(_, kind)| kind)),
             Expr::OuterReferenceColumn(field, column) => {
@@ -181,12 +182,33 @@ impl Scope<'_> {
         let (plan, kinds) = self.correct_query(LogicalPlan::clone(&query.subquery))?;
         if self.zone.is_some() {
             check_unmixed(operands.iter().chain(kinds.first()).copied())?;
+            for (value, column) in row.into_iter().zip(&kinds) {
+                check_unmixed(value.into_iter().chain([*column]))?;
+            }
         }
         *query = with_outer_columns(query.with_plan(Arc::new(plan)));
         Ok(kinds
             .first()
             .copied()
             .filter(|_| matches!(expr, Expr::ScalarSubquery(_))))
+    }
+
+    /// For `(a, b) IN (SELECT …)`, the kinds that each value may have.
+    fn kinds_in_row(&self, test: &Expr) -> Vec<Vec<Kind>> {
+        let kinds_of = |value: &Expr| match value.try_as_col().and_then(|column| self.find(column))
+        {
+            Some((_, kind)) => vec![kind],
+            None if matches!(self.type_of(value), DataType::Timestamp(..)) => {
+                vec![Kind::Local, Kind::Instant]
+            }
+            None => vec![Kind::of_type(&self.type_of(value))],
+        };
+        match test {
+            Expr::InSubquery(test) if test.subquery.subquery.schema().fields().len() > 1 => {
+                children(&test.expr).into_iter().map(kinds_of).collect()
+            }
+            _ => Vec::new(),
+        }
     }
 
     fn find(&self, column: &Column) -> Option<(&FieldRef, Kind)> {
