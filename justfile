@@ -67,7 +67,7 @@ compare-kafka-cluster:
 # The instructions that small requests cost, as a table; needs Valgrind, and leaves its profiles in target/instructions
 instructions:
     cargo build --release --bin klamm
-    benches/write-section.sh docs/reference/performance.md instructions benches/instructions/main.py target/release/klamm target/instructions
+    benches/instructions/main.py target/release/klamm target/instructions
 
 # Transactions on three nodes beside Kafka's, as a table; KLAMM_COMPARE_SCALE=0.3 for a shorter run
 compare-transactions:
@@ -79,7 +79,7 @@ compare-queues *STAGES:
 
 # 100,000 partitions beside as many as Kafka manages, and a fourth node that joins, as a table
 compare-partitions *STAGES:
-    benches/write-section.sh docs/reference/performance.md partitions benches/compare-partitions.sh {{STAGES}}
+    benches/compare-partitions.sh {{STAGES}}
 
 # An hour of a simulated cluster, as tables
 simulate-cluster NODES='1000' PARTITIONS='100000':
@@ -87,15 +87,15 @@ simulate-cluster NODES='1000' PARTITIONS='100000':
 
 # Connectors beside the same ones in Kafka Connect, as a table; KLAMM_COMPARE_SCALE=0.3 for a shorter run
 compare-connect:
-    benches/write-section.sh docs/reference/performance.md connectors benches/compare-connect.sh
+    benches/compare-connect.sh
 
 # What an exact copy of PostgreSQL's tables costs, and klamm connect verify; KLAMM_ROWS=100000 for a shorter run
 postgres-copy:
-    benches/write-section.sh docs/reference/performance.md postgres-copy benches/postgres-copy.sh
+    benches/postgres-copy.sh
 
 # klamm-streams beside Kafka Streams, as a table; KLAMM_COMPARE_SCALE=0.3 for a shorter run
 compare-streams:
-    benches/write-section.sh docs/reference/performance.md streams benches/compare-streams.sh
+    benches/compare-streams.sh
 
 # Look-ups by key in a continuous table, beside PostgreSQL
 look-ups:
@@ -111,14 +111,14 @@ compare-sql:
 
 # Nexmark's queries, once and continuously, checked against DuckDB, as a table
 nexmark *QUERIES:
-    benches/write-section.sh docs/reference/performance.md nexmark benches/nexmark/run.sh {{QUERIES}}
+    benches/nexmark/run.sh {{QUERIES}}
 # klamm mirror beside MirrorMaker 2, as a table
 compare-mirror:
-    benches/write-section.sh docs/reference/performance.md mirror benches/compare-mirror.sh
+    benches/compare-mirror.sh
 
 # What TLS costs the broker, beside Kafka, as a table
 compare-tls:
-    benches/write-section.sh docs/reference/performance.md tls benches/compare-tls.sh
+    benches/compare-tls.sh
 
 # What connections that never log in cost the broker, as a table
 bench-unauthenticated:
@@ -133,7 +133,7 @@ bench-arbiters:
 
 # The console's pages, lists and searches, and what it costs a node, as a table
 bench-console *STAGES:
-    benches/write-section.sh docs/reference/performance.md console benches/console/run.sh {{STAGES}}
+    benches/console/run.sh {{STAGES}}
 
 # How closely the broker keeps quotas, as a table
 bench-quotas:

@@ -18,6 +18,7 @@ UNUSED_FOLDERS = {"contrib", "examples", "programs", "tests"}
 INTRODUCTION = """\
 Klamm's binaries include Rust's standard library (MIT OR Apache-2.0, The Rust Project Developers), and these crates.
 The source of each is at https://crates.io/crates/NAME/VERSION. Their license files follow the list.
+The manual's site has scripts and styles of mdBook (MPL-2.0), whose source is at https://crates.io/crates/mdbook-html.
 """
 
 

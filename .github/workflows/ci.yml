@@ -121,6 +121,10 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
+      - uses: mamba-org/setup-micromamba@v2
       - run: packaging/release.sh "$(uname -m)"
       - run: tests/python/run.sh target/release-files/*.whl
       - uses: actions/upload-artifact@v5
@@ -145,7 +149,7 @@ jobs:
         run: |
           name=klamm-${GITHUB_REF_NAME#v}-macos-$(uname -m)
           mkdir "$name"
-          cp -R target/release/{klamm,klamm-sql} LICENSE README.md config docs "$name"
+          cp -R target/release/{klamm,klamm-sql} LICENSE README.md SECURITY.md config docs "$name"
           strip "$name"/klamm{,-sql}
           packaging/licenses.py "$(rustc --print host-tuple)" klamm klamm-sql >"$name/THIRD-PARTY-LICENSES"
           tar -czf "$name.tar.gz" "$name"

@@ -97,7 +97,7 @@ def main() -> None:
         sys.exit(f"{site} has other files than an earlier site")
     with tempfile.TemporaryDirectory() as book:
         write_sources(Path(book, "src"))
-        for name in ("book.toml", "site.css"):
+        for name in ("book.toml", "site.css", "site.js"):
             shutil.copy(HERE / name, book)
         built = subprocess.run([REPOSITORY / ".ci/tool", "mdbook", "build", book, "--dest-dir", site], check=False)
     if built.returncode:

@@ -31,6 +31,7 @@ test("the manual's search answers a newcomer's questions with its first three re
     ['restore yesterday', 'operating/restore.html'],
     ['server.properties', 'guides/move-from-kafka.html'],
     ['queue work flags', '#klamm-queue-work'],
+    ['insync', '.html'],
     ['ready for production', 'operating/production.html'],
   ]) {
     await page.goto(`${pathToFileURL('site/index.html')}?search=${encodeURIComponent(words)}`);

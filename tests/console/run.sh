@@ -24,7 +24,7 @@ fill_once "$packages" install_npm tests/console
 # Node.js looks for packages above a file, so the files are copied below them.
 work=$(mktemp -d -p "$packages")
 trap 'rm -rf "$work"' EXIT
-cp -r tests/console/*.{js,json} src/tools/console/ui docs/reference/openapi.json "$work"
+cp -r tests/console/*.{js,json} src/tools/console/ui packaging/site/site.js docs/reference/openapi.json "$work"
 PATH=$packages/node_modules/.bin:$PATH
 
 case ${1:-} in
@@ -41,7 +41,7 @@ lint)
     KLAMM_BINARY=$(realpath "${KLAMM_BINARY:-${CARGO_TARGET_DIR:-target}/debug/klamm}")
     export KLAMM_BINARY
     packaging/site/build.py "$work/site" >/dev/null
-    .ci/tool lychee --offline --include-fragments --no-progress --exclude-path 404.html "$work/site"
+    .ci/tool lychee --offline --include-fragments --no-progress "$work/site"
     cd "$work"
     node --test --test-reporter spec --test-concurrency 2 --test-name-pattern "${1:-.}" ./*.test.js
     ;;
