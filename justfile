@@ -75,7 +75,7 @@ compare-transactions:
 
 # Share groups beside Kafka's, as a table; KLAMM_COMPARE_SCALE=0.3 for a shorter run
 compare-queues *STAGES:
-    benches/write-section.sh docs/reference/performance.md queues benches/queues/run.sh {{STAGES}}
+    benches/queues/run.sh {{STAGES}}
 
 # 100,000 partitions beside as many as Kafka manages, and a fourth node that joins, as a table
 compare-partitions *STAGES:
@@ -99,11 +99,11 @@ compare-streams:
 
 # Look-ups by key in a continuous table, beside PostgreSQL
 look-ups:
-    benches/write-section.sh docs/reference/performance.md look-ups benches/look-ups.sh
+    benches/look-ups.sh
 
 # Uploads, cold reads, a new replica and a restore, with a store that is 30 ms away
 tiering:
-    benches/write-section.sh docs/reference/performance.md tiering benches/tiering/run.sh
+    benches/tiering/run.sh
 
 # klamm sql beside DuckDB, as a table; KLAMM_COMPARE_SCALE=0.1 for a short run
 compare-sql:
