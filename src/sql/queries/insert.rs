@@ -119,11 +119,8 @@ impl Catalog {
     }
 
     fn check_insert(&self, query: &Definition) -> Result<()> {
-        let is_own_input = query
-            .sources
-            .values()
-            .flat_map(|it| self.chain_of(it))
-            .any(|it| it.topic_id == query.topic_id);
+        let is_own_input =
+            (self.queries_before(query)).any(|earlier| earlier.topic_id == query.topic_id);
         ensure!(
             !is_own_input,
             "it would read its own results, and never end"

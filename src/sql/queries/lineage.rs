@@ -56,13 +56,16 @@ impl Catalog {
 
     /// All queries that the source depends on. Each comes after those whose results it reads.
     pub(super) fn chain_of(&self, source: &Source) -> Vec<Definition> {
-        let with_earlier = |query: &Definition| {
-            let earlier = query.sources.values().flat_map(|it| self.chain_of(it));
-            Vec::from_iter(earlier.chain([query.clone()]))
-        };
+        let with_earlier =
+            |query: &Definition| Vec::from_iter(self.queries_before(query).chain([query.clone()]));
         self.writers_of(source.topic_id)
             .flat_map(with_earlier)
             .collect()
+    }
+
+    /// All queries that this query's inputs depend on.
+    pub(super) fn queries_before(&self, query: &Definition) -> impl Iterator<Item = Definition> {
+        (query.sources.values()).flat_map(|source| self.chain_of(source))
     }
 
     /// Whether a query of the chain doesn't keep its input's partitions, perhaps because that has got more.

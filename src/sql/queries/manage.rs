@@ -181,10 +181,7 @@ impl Catalog {
         let mut messages = vec![format!("altered query {name}")];
         if changed.idle_timeout.is_some() && query.options.grace.is_some() {
             let depends = |reader: &&Definition| {
-                let mut chain = reader
-                    .sources
-                    .values()
-                    .flat_map(|source| self.chain_of(source));
+                let mut chain = self.queries_before(reader);
                 reader.waits_for_records() && chain.any(|writer| writer.name == query.name)
             };
             let readers = self.definitions.entries.values().flatten().filter(depends);

@@ -17,10 +17,7 @@ impl Catalog {
     /// The column `waits_for`: the first reason that applies.
     pub(super) async fn waits_for(&self, query: &Definition) -> Option<String> {
         query.options.grace?;
-        let mut chain = query
-            .sources
-            .values()
-            .flat_map(|source| self.chain_of(source));
+        let mut chain = self.queries_before(query);
         if let Some(stopped) = chain.find(|writer| writer.state != State::Active) {
             return Some(format!("the query {}", stopped.name));
         }

@@ -44,7 +44,7 @@ impl Progress {
         quiet_ms: i64::MAX,
     };
 
-    /// Of a partition that has just got a record.
+    /// The progress of a partition that has just received a record.
     fn at(latest: i64) -> Progress {
         Progress {
             watermark: latest,
