@@ -172,6 +172,22 @@ fn a_partitions_time_is_found_behind_records_without_any() {
 
 #[test]
 #[ignore = "needs `cargo build -p klamm-sql`"]
+fn a_straggler_at_a_partitions_end_does_not_stop_time() {
+    let server = Server::start();
+    server.create("t", 2);
+    send_hours(&server, 0);
+    send_hours(&server, 1);
+    server.send("t", &numbers([1]));
+    server.run(&format!(
+        "CREATE STREAM slim WITH (partitions = 1) AS SELECT n FROM t;
+         CREATE STREAM counts WITH (grace = '0s') AS {COUNTS}"
+    ));
+    let _worker = server.worker("state");
+    server.await_rows("SELECT c FROM counts ORDER BY start", &["3", "2"]);
+}
+
+#[test]
+#[ignore = "needs `cargo build -p klamm-sql`"]
 fn a_time_without_an_origin_needs_an_idle_timeout() {
     let server = Server::start();
     server.fill("t", &numbers([0]));

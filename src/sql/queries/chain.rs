@@ -34,10 +34,25 @@ pub struct Chain {
 
 /// Which time a chain confirms.
 enum Pace {
-    /// With the members of each query that has a grace, and since when it has them.
-    WallClock(BTreeMap<String, (BTreeSet<String>, Instant)>),
+    WallClock(Tenures),
     /// Event time, for a reader that waits for records. With the time that was last confirmed.
     Records(Origins, Option<Timestamp>),
+}
+
+/// The members of each query that has a grace, and since when it has them.
+#[derive(Default)]
+struct Tenures(BTreeMap<String, (BTreeSet<String>, Instant)>);
+
+impl Tenures {
+    /// Returns for how long the group has had these members.
+    fn note(&mut self, group: String, members: BTreeSet<String>) -> Duration {
+        let current = (members, Instant::now());
+        let known = self.0.entry(group).or_insert(current.clone());
+        if known.0 != current.0 || current.0.is_empty() {
+            *known = current;
+        }
+        known.1.elapsed()
+    }
 }
 
 impl Chain {
@@ -49,7 +64,7 @@ impl Chain {
             upstream: Upstream::default(),
             pace: match origins {
                 Some(origins) => Pace::Records(origins, None),
-                None => Pace::WallClock(BTreeMap::new()),
+                None => Pace::WallClock(Tenures::default()),
             },
         }
     }
@@ -134,22 +149,19 @@ impl Chain {
     /// A query with a grace holds rows back, in an operator without new rows until its idle timeout. A restart resets that timer.
     async fn await_release(&mut self, query: &Definition) -> Result<bool> {
         let members = self.members_of(query).await?;
-        if let Pace::WallClock(seen) = &mut self.pace {
-            let current = (members, Instant::now());
-            let group = query.application(&self.catalog.prefix);
-            let known = seen.entry(group).or_insert(current.clone());
-            if known.0 != current.0 || current.0.is_empty() {
-                *known = current;
+        match &mut self.pace {
+            Pace::WallClock(tenures) => {
+                let tenure = tenures.note(query.application(&self.catalog.prefix), members);
+                let writer = self.source.written_by;
+                Ok(writer.is_some_and(|writer| tenure > writer.delay + START_TIME))
             }
-            let has_run_for = |delay| known.1.elapsed() > delay + START_TIME;
-            return Ok((self.source.written_by).is_some_and(|writer| has_run_for(writer.delay)));
+            Pace::Records(..) if members.is_empty() => Ok(false),
+            Pace::Records(..) => {
+                sleep(query.idle_timeout() + START_TIME).await;
+                self.await_operators(query).await?;
+                Ok(self.members_of(query).await? == members)
+            }
         }
-        if members.is_empty() {
-            return Ok(false);
-        }
-        sleep(query.idle_timeout() + START_TIME).await;
-        self.await_operators(query).await?;
-        Ok(self.members_of(query).await? == members)
     }
 
     async fn members_of(&self, query: &Definition) -> Result<BTreeSet<String>> {
