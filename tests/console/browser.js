@@ -23,9 +23,10 @@ function mismatch(method, path, status, body) {
   return !validate || validate(body) ? null : ajv.errorsText(validate.errors);
 }
 
-export async function openConsole(t, node, address = '') {
+/** A new page, and the list of its problems, which fail the test. Script errors are among them. */
+export async function openPage(t, options) {
   const browser = await chromium.launch({ executablePath: execSync('command -v chromium').toString().trim() });
-  const page = await browser.newPage({ ignoreHTTPSErrors: true, timezoneId: 'Europe/Berlin', viewport: { width: 1300, height: 900 } });
+  const page = await browser.newPage(options);
   page.setDefaultTimeout(WAIT_MAX_MS);
   const problems = [];
   t.after(async () => {
@@ -33,6 +34,11 @@ export async function openConsole(t, node, address = '') {
     assert.deepEqual(problems, []);
   });
   page.on('pageerror', (error) => problems.push(error.stack));
+  return { page, problems };
+}
+
+export async function openConsole(t, node, address = '') {
+  const { page, problems } = await openPage(t, { ignoreHTTPSErrors: true, timezoneId: 'Europe/Berlin', viewport: { width: 1300, height: 900 } });
   page.on('dialog', (dialog) => problems.push(`a script has opened a dialog: ${dialog.message()}`));
   page.on('console', (it) => it.type() === 'error' && !it.text().startsWith('Failed to load resource') && problems.push(it.text()));
   page.on('request', (it) => new URL(it.url()).origin === node.url || problems.push(`a request to ${it.url()}`));

@@ -1,25 +1,14 @@
 // The manual's site, opened from its files as in the archive. run.sh has built it in the directory `site`.
 
 import assert from 'node:assert/strict';
-import { execSync } from 'node:child_process';
 import { test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 
-import { chromium } from 'playwright-core';
+import { openPage } from './browser.js';
 
-import { WAIT_MAX_MS } from './nodes.js';
-
-/** The test fails on a script error, and on a request for anything but an existing file. */
+/** The test also fails on a request for anything but an existing file. */
 async function openBrowser(t, options) {
-  const browser = await chromium.launch({ executablePath: execSync('command -v chromium').toString().trim() });
-  const page = await browser.newPage(options);
-  page.setDefaultTimeout(WAIT_MAX_MS);
-  const problems = [];
-  t.after(async () => {
-    await browser.close();
-    assert.deepEqual(problems, []);
-  });
-  page.on('pageerror', (error) => problems.push(error.stack));
+  const { page, problems } = await openPage(t, options);
   page.on('request', (request) => /^(file|data):/.test(request.url()) || problems.push(`a request to ${request.url()}`));
   page.on('requestfailed', (request) => /NOT_FOUND/.test(request.failure().errorText) && problems.push(`there is no ${request.url()}`));
   return page;
