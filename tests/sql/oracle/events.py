@@ -11,6 +11,7 @@ WHERE = f"WHERE <{{ALWAYS}}|n › 1|placed BETWEEN {MOMENT} AND {MOMENT}|placed 
 QUERIES = [
     f"SELECT <|DISTINCT ><n|city, x|placed> FROM events {WHERE}",
     f"SELECT count(*) FROM (SELECT <|DISTINCT ><*|e.*> FROM events e {WHERE}) q",
+    "SELECT count(*) FROM (SELECT DISTINCT <*|e.*> FROM events e WHERE {ALWAYS}) q",
     f"SELECT count(*) FROM (SELECT * FROM events {WHERE} <UNION|UNION ALL|INTERSECT|EXCEPT> SELECT * FROM events {WHERE}) q",
     f"SELECT city, <min(placed)|max(placed)|sum(x)|sum(n) / count(*)|count(DISTINCT placed)> FROM events {WHERE} GROUP BY city",
     f"SELECT extract(<hour|minute|second> FROM placed) / <1|60> FROM events {WHERE}",
