@@ -99,7 +99,7 @@ compare-streams:
 
 # Look-ups by key in a continuous table, beside PostgreSQL
 look-ups:
-    benches/look-ups.sh
+    benches/write-section.sh docs/reference/performance.md look-ups benches/look-ups.sh
 
 # Uploads, cold reads, a new replica and a restore, with a store that is 30 ms away
 tiering:
